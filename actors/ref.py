@@ -239,9 +239,12 @@ class Ref(Address, Generic[P]):
         return None, spans.current() if trace is None and spans is not None else trace
 
     async def _ask_with_id(self, message: AskOf[P, R], ask_id: str, timeout: float | None, urgent: bool) -> R:
-        from actors._core.marked import ask_with_id  # needed only here
+        from actors._core.marked import attach_id  # needed only here
 
-        reply: R = await ask_with_id(self, message, ask_id, timeout, urgent=urgent)
+        portal = self._system._portal
+        if not portal.is_caller_inside():
+            return await portal.call_async(self._ask_with_id(message, ask_id, timeout, urgent))
+        reply: R = await self.ask(attach_id(self._system.codec, message, ask_id), timeout, urgent=urgent)
         return reply
 
     def _send_tell(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:

@@ -2,6 +2,8 @@
 
 __version__ = "0.8.0.dev0"
 """The version of both distributions. Between releases, it is the next version with the suffix ``.dev0``."""
+OLDEST_PEER = "0.7.0"
+"""The last release. The members and nodes of a cluster are upgraded one release at a time."""
 
 DEFAULT_RELEASE = "1.37.2"
 """The release that is served by default. It also emulates the earlier versions."""

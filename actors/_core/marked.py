@@ -10,7 +10,6 @@ from functools import lru_cache
 from typing import Any
 
 from actors.codec import Codec
-from actors.errors import UNSUPPORTED, Refused
 from actors.message import ID_MARK, Ask, Identified, MessageMeta, reply_type, type_name
 
 MAX_ID_CHARACTERS = 256
@@ -34,25 +33,3 @@ def _create_identified_type(cls: Any) -> Any:
     reply: Any = Ask.__class_getitem__(reply_type(cls))  # type: ignore[attr-defined]
     namespace = {"__module__": cls.__module__, "__qualname__": cls.__qualname__, "__orig_bases__": (reply,)}
     return MessageMeta(cls.__name__, (Identified,), namespace, wire_name=ID_MARK + type_name(cls))
-
-
-def explain_refusal(refusal: Exception, marked_name: str, ability: str) -> Exception:
-    """Name the cause if ``refusal`` comes from a release that does not know the mark of ``marked_name``."""
-    if type(refusal) is Refused and refusal.code == "undecodable" and f"type {marked_name} is not" in refusal.message:
-        return Refused(UNSUPPORTED, f"the ask has reached version 0.6.0 or earlier of the library, without {ability}")
-    return refusal
-
-
-async def ask_with_id(ref: Any, message: Any, ask_id: str, timeout: float | None, *, urgent: bool) -> Any:
-    """Implements ``Ref.ask`` with an ID."""
-    system = ref._system
-    if not system._portal.is_caller_inside():
-        return await system._portal.call_async(ask_with_id(ref, message, ask_id, timeout, urgent=urgent))
-    identified = attach_id(system.codec, message, ask_id)
-    try:
-        return await ref.ask(identified, timeout, urgent=urgent)
-    except Refused as refusal:
-        explained = explain_refusal(refusal, type_name(type(identified)), "IDs of asks")
-        if explained is refusal:
-            raise
-    raise explained

@@ -4,7 +4,7 @@ The plain form is what msgspec writes. Earlier releases read only that form, so 
 
 - in a struct or dataclass, under an additional first key;
 - in a pydantic model, as an additional name in its list of unset fields;
-- otherwise both parts are *wrapped* in an extension type, and are split before an earlier release can see them.
+- otherwise both parts are *wrapped* in an extension type.
 """
 
 from __future__ import annotations

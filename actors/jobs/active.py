@@ -49,7 +49,7 @@ class ActiveJob:
         self.killed_run: JobRun | None = None  # the last run that was cancelled or reached its time limit
         self.progress: Any = None
         self.rank = 0  # among the jobs that have lost their worker; 0 for other jobs
-        self.waiting_asks: dict[int, bool] = {}
+        self.waiting_asks: dict[int, None] = {}
         """For each ask that waits for the result, by its correlation ID: whether the asker reads supplements."""
 
     def build_status(self) -> JobStatus:
@@ -75,9 +75,9 @@ class ActiveJob:
     def reply_to_waiting_asks(self, system: Runtime) -> None:
         record = self.record
         asks, self.waiting_asks = self.waiting_asks, {}
-        for correlation, with_supplement in asks.items():
+        for correlation in asks:
             if record.refusal is None:
-                result = wrap(record.result, record.supplement if with_supplement else b"")
+                result = wrap(record.result, record.supplement)
                 body = result if self.message is not None else system.codec.encode_value(result)
                 system.asks.complete(correlation, OK, body)
             else:

@@ -116,7 +116,7 @@ class Result(Ask[bytes], wire_name="actors.job.Result"):
 
     id: str
     with_supplement: bool = False
-    """Earlier releases cannot read a wrapped result, and do not send this field."""
+    """Always true. The last release wraps the result only if it gets this field."""
 
 
 class Inspect(Ask[JobStatus], wire_name="actors.job.Inspect"):

@@ -82,8 +82,8 @@ class Jobs(Pool):
         match message:
             case Submit():
                 return self._handle_submit(message)
-            case Result(id, with_supplement):
-                self._reply_when_finished(self._table.require(id), with_supplement)
+            case Result(id):
+                self._reply_when_finished(self._table.require(id))
                 return ELSEWHERE
             case Inspect(id):
                 return self._table.inspect(self._table.require(id))
@@ -142,7 +142,7 @@ class Jobs(Pool):
     def _accept_direct_job(self, message: Any) -> None:
         """Accept a message whose asker waits. It is not stored, as nobody would get its result after a restart."""
         job = self._table.add(JobRecord(f"\0{self._table.last_number + 1}", 0, "", b""), message)
-        self._reply_when_finished(job, with_supplement=True)
+        self._reply_when_finished(job)
         self._backlog.make_ready(job.record)
         self._start_ready_jobs()
 
@@ -292,13 +292,13 @@ class Jobs(Pool):
         else:
             del self._table.jobs[record.id]
 
-    def _reply_when_finished(self, job: ActiveJob, with_supplement: bool) -> None:
+    def _reply_when_finished(self, job: ActiveJob) -> None:
         """Answer the current message when the job has ended."""
         cell = self.context._cell
         assert cell.frame is not None, "a message is being handled"
         correlation = read_call(cell.frame[1])[0]
         if correlation:
-            job.waiting_asks[correlation] = with_supplement
+            job.waiting_asks[correlation] = None
             call_when_asker_leaves(cell, partial(self._on_asker_left, job, correlation))
         if job.record.state.ended and self._table.find_pending_write(job) is None:
             job.reply_to_waiting_asks(self.context.system)

@@ -31,15 +31,12 @@ if TYPE_CHECKING:
 
 MAX_HOPS = 64
 """Maximum number of connections that a chase follows. A longer cycle ends at its deadline."""
-VERSION = 2
-"""The first protocol version with chases."""
 
 
 class ChasePeer(AskOrigin, Protocol):
     """A connected node: ``Peer``."""
 
     related: bool
-    version: int
 
     def write(self, data: bytes) -> None: ...
 
@@ -184,5 +181,5 @@ def _send_chase(nodes: ChasePeers, chase: Chase, source: ChasePeer | None) -> No
     if source is not None and not (source.related and peer is not None and peer.related):
         return
     peer = peer or nodes.gateway
-    if peer is not None and peer.alive and peer.version >= VERSION and chase.hops < MAX_HOPS:
+    if peer is not None and peer.alive and chase.hops < MAX_HOPS:
         peer.write(wire.encode_frame(wire.CHASE, _encode(msgspec.structs.replace(chase, hops=chase.hops + 1))))

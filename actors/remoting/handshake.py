@@ -24,12 +24,9 @@ from actors.remoting.limits import MAX_NAME_CHARACTERS
 from actors.remoting.security import Prover
 
 MAGIC = "podium-actors"
-LOWEST_VERSION = 1
+LOWEST_VERSION = 4
 HIGHEST_VERSION = 4
-"""Version 2 adds chases, which detect cycles of asks. Version 3 adds the withdrawal of asks.
-
-Version 4 adds replies with a supplement, the choice between simultaneous dials, and the frames of ``keys.sharing``.
-"""
+"""The versions of the protocol. They include the highest version of the last release."""
 NONCE_BYTES = 32
 DIALER, ACCEPTOR = b"dialer", b"acceptor"
 
@@ -86,7 +83,7 @@ class Handshake:
 
     def receive(self, kind: int, payload: bytes) -> bytes:
         """Handle one frame and return the reply. The handshake may then be complete. Raises ``ConnectionViolation``."""
-        if kind in (wire.REFUSE, wire.GOODBYE):  # Up to version 3, a node rejects a duplicate with a goodbye.
+        if kind == wire.REFUSE:
             reason = decode_close_reason(payload)
             raise ClosedByPeer(reason.code, reason.text)
         if kind == wire.HELLO and self.stage is HandshakeStep.HELLO:
@@ -115,10 +112,8 @@ class Handshake:
         if hello.magic != MAGIC or len(hello.nonce) != NONCE_BYTES or hello.window < 1 or hello.frame < 1:
             raise ConnectionViolation("malformed", "expected the hello of an actor node, found something else")
         if hello.highest < LOWEST_VERSION or hello.lowest > HIGHEST_VERSION:
-            expected = f"{LOWEST_VERSION} to {HIGHEST_VERSION}"
-            raise ConnectionViolation(
-                "version", f"expected protocol version {expected}, found {hello.lowest} to {hello.highest}"
-            )
+            versions = f"{LOWEST_VERSION} to {HIGHEST_VERSION}, found {hello.lowest} to {hello.highest}"
+            raise ConnectionViolation("version", f"expected protocol version {versions}: upgrade one release at a time")
         if hello.method != self._prover.method:
             raise ConnectionViolation(
                 "method", f"expected a proof by {self._prover.method}, found {hello.method[:32]!r}"

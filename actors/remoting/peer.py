@@ -12,14 +12,13 @@ import msgspec
 from actors._core.asks import CYCLE, DOWN, FULL, OK, REFUSED, TIMEOUT, TOO_LARGE, OpenAsk
 from actors._core.call import PLAIN, encode_call
 from actors.codec import Frame, Route, UrgentFrame
-from actors.encoding.supplement import unwrap
 from actors.errors import MailboxFull
 from actors.exit import MISSING, SYSTEM_STOPS
 from actors.mailbox import Policy
 from actors.ref import Ref
 from actors.remoting import chase, wire
 from actors.remoting.errors import DISCONNECTED, UNREADABLE, ConnectionViolation, FrameTooLarge
-from actors.remoting.handshake import HIGHEST_VERSION, ClosedByPeer, Hello
+from actors.remoting.handshake import ClosedByPeer, Hello
 from actors.remoting.keys.sharing import KeySharing
 from actors.remoting.limits import MAX_KNOWN_PATHS, MAX_OPEN_ASKS, WRITE_BYTES, Limits
 from actors.remoting.outbox import Outbox
@@ -36,9 +35,6 @@ if TYPE_CHECKING:
     from actors.remoting.connection import NodeConnection
 
 STATUSES = (OK, REFUSED, DOWN, TIMEOUT, FULL, CYCLE)
-SUPPLEMENT_VERSION = 4
-"""The first protocol version whose replies may be wrapped with a supplement."""
-WITHDRAW_VERSION = 3
 _decode_trace = msgspec.msgpack.Decoder(Trace).decode
 
 
@@ -57,7 +53,6 @@ class Peer:
         self.connection = connection
         self.node = hello.node
         self.incarnation = hello.incarnation
-        self.version = min(hello.highest, HIGHEST_VERSION)
         self.alive = True
         self.related = False
         """Whether it is a worker process of this node."""
@@ -71,7 +66,7 @@ class Peer:
         """Unanswered asks of local actors to this peer, by correlation ID."""
         self.redeliverable_frames: dict[int, Frame] = {}
         """The frames of pending asks to keyed actors. If the peer stops first, they go to the next holder."""
-        self.sharing = KeySharing(system, connection, self.version)
+        self.sharing = KeySharing(system, connection)
         self.watching = OutgoingWatches(connection)
         self.watched = IncomingWatches(connection)
         self.forwarded: dict[int, tuple[Ref[Any], int]] = {}
@@ -121,7 +116,7 @@ class Peer:
 
     def withdraw_ask(self, correlation: int) -> None:
         """Tell the peer that nobody waits for this ask any more. It is ignored if the ask still waits for credit."""
-        if self.alive and self.version >= WITHDRAW_VERSION:
+        if self.alive:
             self.connection.write(wire.encode_watch(wire.WITHDRAW, correlation))
 
     def call_soon(self, function: Callable[[Any], object], argument: Any) -> None:
@@ -150,8 +145,6 @@ class Peer:
             self._send_reply(status, correlation, body)
 
     def _send_reply(self, status: int, correlation: int, body: bytes) -> None:
-        if self.version < SUPPLEMENT_VERSION:
-            body, _ = unwrap(body)
         if len(body) + wire.REPLY_HEAD.size > self.frame_bytes:
             status, body = self._build_too_large_reply(str(FrameTooLarge("the reply", len(body), self.frame_bytes)))
         elif (
@@ -163,9 +156,6 @@ class Peer:
             status, body = REFUSED, self._system.codec.encode_value(("busy", text, None))
         elif status == TOO_LARGE:  # The protocol has no such status.
             status, body = self._build_too_large_reply(str(FrameTooLarge(*self._system.codec.decode_value(body))))
-        elif status == CYCLE and self.version < chase.VERSION:
-            paths = " -> ".join(self._system.codec.decode_value(body))
-            status, body = REFUSED, self._system.codec.encode_value(("cycle", paths, None))
         self.connection.write(wire.encode_reply(status, correlation, body))
 
     def _build_too_large_reply(self, text: str) -> tuple[int, bytes]:

@@ -40,8 +40,6 @@ if TYPE_CHECKING:
 
 REFUSAL_WINDOW_SECONDS = 10.0
 """Each kind of connection error is logged once per window; further ones are only counted."""
-CHOICE_VERSION = 4
-"""The first protocol version in which a node chooses between simultaneous dials before either is used."""
 
 
 class Closeable(Protocol):
@@ -312,8 +310,7 @@ class Remoting:
         """Whether this node has already chosen another connection to the node of ``hello``, and keeps that one.
 
         A node does not complete a dial while it has a connection, so a second dial means that it has lost the first.
-        Of two dials that cross, the node with the lower name keeps the one for which it sent its proof first. A node
-        with an earlier protocol version makes no such choice, so this node makes it.
+        Of two dials that cross, the node with the lower name keeps the one for which it sent its proof first.
         """
         others = [
             other
@@ -322,8 +319,7 @@ class Remoting:
         ]
         if connection.dialer:
             return bool(others)
-        decides = self.system.name < hello.node or hello.highest < CHOICE_VERSION
-        return decides and any(other.dialer for other in others)
+        return self.system.name < hello.node and any(other.dialer for other in others)
 
     def _record_violation(self, connection: NodeConnection, violation: ConnectionViolation) -> None:
         """Count a violation, and log the first of its kind per window."""

@@ -7,7 +7,6 @@ from collections.abc import Callable
 from typing import Any, Protocol
 
 from actors._core.asks import Reply
-from actors._core.marked import explain_refusal
 from actors.codec import Codec
 from actors.encoding.typed import TypedCodec
 from actors.errors import UNHANDLED, Refused
@@ -80,6 +79,6 @@ class StreamAsk:
         status, body = self.reply.result()
         name = self.message_type.__qualname__
         if status:
-            error = self.ref._build_ask_error(status, body, name, self._ask[3].seconds)
-            return explain_refusal(error, STREAM_MARK + type_name(self.message_type), "streamed replies")
+            error: Exception = self.ref._build_ask_error(status, body, name, self._ask[3].seconds)
+            return error
         return None if self.is_open else Refused(UNHANDLED, f"{self.ref.path} returned no async iterator for {name}")

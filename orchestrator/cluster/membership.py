@@ -22,7 +22,7 @@ from actors.remoting.errors import FrameTooLarge
 from actors.remoting.network import Network
 from actors.remoting.security import Security, Tls
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.incarnation.fence import EARLIER_RELEASE, IncarnationFence, load_fence
+from orchestrator.cluster.incarnation.fence import IncarnationFence, load_fence
 from orchestrator.kubelet.messages import KubeletRequest
 from orchestrator.pki.member_identity import find_member_name
 from orchestrator.store.protocol import Get, MembershipRequest, StoreRequest
@@ -165,22 +165,19 @@ def build_raft_group(
     return RaftGroup(settings, sender, peering.tick_seconds if peering else TICK_SECONDS, sender)
 
 
-def load_member_security(
-    config: ClusterConfig, peering: PeerTransportConfig | None = None, system: System | None = None
-) -> Security:
-    """The credentials with which this member connects to the other members. ``system`` learns of refused members."""
+def load_member_security(config: ClusterConfig, peering: PeerTransportConfig | None = None) -> Security:
+    """The credentials with which this member connects to the other members."""
     if peering is not None:
         return peering.security
     assert config.data_dir is not None, "a member keeps its log on a disk"
     fence = None if config.store else load_fence(config.data_dir, config.member)  # An etcd goes back for all members.
-    return load_member_tls(config.data_dir / "pki", config.member, fence, system)
+    return load_member_tls(config.data_dir / "pki", config.member, fence)
 
 
 class MemberTls(Tls, frozen=True):
     """Accepts only the certificates of members, although the same authority also signs those of users and nodes."""
 
     fence: IncarnationFence | None = None
-    system: System | None = None
 
     def context(self, *, server: bool) -> ssl.SSLContext:
         context = super().context(server=server)
@@ -192,19 +189,12 @@ class MemberTls(Tls, frozen=True):
         from cryptography import x509
 
         name = find_member_name(x509.load_der_x509_certificate(connection.getpeercert(binary_form=True) or b""))
-        if name is None:
+        if name is None or (self.fence is not None and not self.fence.admit_peer(connection.selected_alpn_protocol())):
             return frozenset()
-        protocol = connection.selected_alpn_protocol()
-        if self.fence is None or self.fence.admit_peer(protocol):
-            return frozenset([name])
-        if protocol is None:
-            EARLIER_RELEASE.report_failure("it knows no incarnations", subject=name, system=self.system)
-        return frozenset()
+        return frozenset([name])
 
 
-def load_member_tls(
-    folder: Path, member: int, fence: IncarnationFence | None = None, system: System | None = None
-) -> Tls:
+def load_member_tls(folder: Path, member: int, fence: IncarnationFence | None = None) -> Tls:
     """The certificates that ``keys.ensure_member_certificate`` has written."""
     name = format_system_name(member)
-    return MemberTls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt", fence, system)
+    return MemberTls(folder / f"{name}.crt", folder / f"{name}.key", folder / "ca.crt", fence)

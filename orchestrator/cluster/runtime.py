@@ -118,7 +118,7 @@ class ClusterRuntime:
             create_settings = (daemon.create_peer_settings if daemon else None) or partial(
                 PeerSettings.from_config, self.config
             )
-            self.peers = create_settings(security=membership.load_member_security(self.config, peering, self.system))
+            self.peers = create_settings(security=membership.load_member_security(self.config, peering))
         self.node_overrides = dict(daemon.node_overrides if daemon else {})
         self.memory = MemoryLog() if memory is None and self.config.data_dir is None else memory
         # The methods are looked up at each call, because programs may replace those of a ``Cluster``.

@@ -69,6 +69,7 @@ class ServerState:
     """The revision of the store, if the store is an older copy."""
     has_majority: bool = False
     on_etcd: bool = False
+    is_starting: bool = False
 
 
 def judge_report(own: ServerState, report: ServerReport) -> Refusal | None:
@@ -81,6 +82,8 @@ def judge_report(own: ServerState, report: ServerReport) -> Refusal | None:
         return None
     if own.has_majority and not report.is_verified:
         return None
+    if own.is_starting and (cluster.incarnation or known) == known and (gap := cluster.explain_release_gap(report.url)):
+        return Refusal(gap)
     theirs, subject = cluster.incarnation or known, f"member {own.member}" if own.member else "this server"
     remedy = (
         f"`podium token create --control-plane` at {report.url} prints the command that joins this machine again "
@@ -120,13 +123,15 @@ class SuccessionCheck:
         record = read_incarnation_record(self._data_dir)
         if record is not None and record.is_superseded:
             raise StartError(record.refusal)
-        if refusal := self.find_refusal():
+        if refusal := self.find_refusal(is_starting=True):
             self.store_refusal(refusal)
             raise StartError(refusal.message)
         if record is not None:
             self.store_refusal(Refusal(""))
 
-    def find_refusal(self, connected_members: Collection[int] = (), *, has_majority: bool = False) -> Refusal | None:
+    def find_refusal(
+        self, connected_members: Collection[int] = (), *, has_majority: bool = False, is_starting: bool = False
+    ) -> Refusal | None:
         """Ask the peers that are not connected."""
         record = read_incarnation_record(self._data_dir)
         if record is not None and record.is_superseded:
@@ -146,7 +151,9 @@ class SuccessionCheck:
             reports = list(filter(None, pool.map(lambda url: probe_server(url, authorities, keyring.retired), urls)))
         record = read_incarnation_record(self._data_dir) or record  # A new incarnation may have begun meanwhile.
         rolled_back_to = self._committed_revision if is_rolled_back(self._data_dir, record) else None
-        own = ServerState(self._config.member, record, keyring, rolled_back_to, has_majority, bool(self._config.store))
+        own = ServerState(
+            self._config.member, record, keyring, rolled_back_to, has_majority, bool(self._config.store), is_starting
+        )
         refusals = filter(None, (judge_report(own, report) for report in reports))
         return max(refusals, key=lambda refusal: refusal.is_final, default=None)
 
@@ -166,7 +173,7 @@ class SuccessionCheck:
         if state is not None and self._config.listen is not None:
             for member, address in (state.addresses or state.members).items():
                 host = parse_peer_address(address)[0]
-                if member != state.member and not is_loopback_host(host):  # Earlier releases publish no URL.
+                if member != state.member and not is_loopback_host(host):  # The record may lack its URL.
                     urls[member] = f"https://{format_url_host(host)}:{self._config.listen[1]}"
         current_urls = [url for member, url in (urls | record.peers).items() if member not in connected_members]
         is_recent = time.time() - record.incarnation.began / 1000 < FORMER_PEER_SECONDS

@@ -9,7 +9,6 @@ from typing import Any
 import pytest
 
 from actors import Actor, Ask, AskTimeout, Backoff, Durable, JobRules, Jobs, Pool, PoolSize, Ref, System, Tell
-from actors.remoting import peer
 from actors.testing import MemoryStore
 from tests.actors.remoting.nodes import two_nodes
 from tests.actors.remoting.placed_table import two_nodes_with_spawner
@@ -162,15 +161,6 @@ async def test_work_ends_when_the_node_of_its_asker_is_lost() -> None:
         await pending_ask
         await asyncio.sleep(30.0)
     assert DIARY == ["begin a"]
-
-
-async def test_an_older_node_is_not_notified_of_a_cancelled_ask(monkeypatch: pytest.MonkeyPatch) -> None:
-    """SEMANTICS 15.21"""
-    monkeypatch.setattr(peer, "HIGHEST_VERSION", 2)
-    async for ref in spawn_searcher("other node"):
-        await ask_and_give_up(ref, Search("a"))
-        await asyncio.sleep(30.0)
-    assert DIARY == ["begin a", "end a"]
 
 
 async def test_a_pool_kills_a_worker_that_exceeds_its_time_for_an_abandoned_job() -> None:

@@ -17,7 +17,7 @@ from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.client.kubeconfig import load_kubeconfig
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.members import Members
-from tests.e2e.releases import extract_release, run_python
+from tests.e2e.releases import RELEASES, extract_release, run_python
 from tests.store.etcd import run_etcd
 from tests.store.etcd_stores import call_etcd
 
@@ -136,7 +136,7 @@ def test_a_joining_member_receives_the_key(site, tmp_path):
 
 
 def test_upgraded_members_encrypt_rotate_and_decrypt_under_writes(site, tmp_path, tmp_path_factory):
-    release = extract_release("f8f20230", tmp_path_factory.mktemp("release"))
+    release = extract_release(RELEASES[-1], tmp_path_factory.mktemp("release"))
 
     def manage_old(name, *arguments):
         run_python(release, "-m", "orchestrator.cli.main", *arguments, "--data-dir", tmp_path / name)

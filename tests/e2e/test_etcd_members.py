@@ -11,6 +11,7 @@ from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.nodes.joining import MEMBERS_PATH
 from orchestrator.daemon import datadir
+from orchestrator.version import __version__
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.joining import wait_for_output
 from tests.e2e.members import SECONDS, Members
@@ -116,7 +117,9 @@ def test_a_token_admits_no_machine_that_has_not_written_to_the_clusters_etcd(dae
     connection = daemons.connect("first", command[command.index("--token") + 1])
     for proof, code in ("", 428), ("unwritten", 409):
         with pytest.raises(ApiError) as caught:
-            connection.request("POST", MEMBERS_PATH, body={"address": "tcp://127.0.0.1:1", "etcdProof": proof})
+            connection.request(
+                "POST", MEMBERS_PATH, body={"address": "tcp://127.0.0.1:1", "release": __version__, "etcdProof": proof}
+            )
         assert caught.value.code == code
     connection.close()
     command += ["--config", str(tmp_path / "other.yaml")]

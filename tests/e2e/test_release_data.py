@@ -6,7 +6,6 @@ from contextlib import suppress
 
 import pytest
 
-from orchestrator.cluster.incarnation.record import read_incarnation_record
 from orchestrator.daemon import datadir
 from tests.e2e.daemon import COMMAND, CommandFailed
 from tests.e2e.joining import wait_for_output
@@ -224,26 +223,13 @@ def write_late_binding_claim(host):
     return file
 
 
-@pytest.mark.parametrize("release", [BEFORE_INCARNATIONS], indirect=True)
-def test_a_member_of_the_release_never_gets_the_log_entry_of_a_new_incarnation(hosts):
+@pytest.mark.parametrize("release", [RELEASES[-1]], indirect=True)
+def test_a_new_member_needs_the_release_of_its_cluster(hosts):
     server, member = hosts
-    archive = server.folder / "backup.tar.gz"
     server.tree = CURRENT_TREE
     server.found_cluster()
-    assert "Member 2 votes" in member.join(server, "--node-name", "other", control_plane=True)
-    server.manage("backup", "create", archive)
-    member.manage("down")
-    shutil.copytree(member.data_dir, member.folder / "former", ignore=shutil.ignore_patterns("*.sock"))
-    server.restore(archive)
-
-    shutil.rmtree(member.data_dir)
-    with pytest.raises(CommandFailed, match=r"cannot read the cluster's log since a restore .*upgrade Podium"):
+    with pytest.raises(CommandFailed, match=r"a new member needs Podium .*upgrade this machine"):
         member.join(server, "--node-name", "other", control_plane=True)
     assert not (server.data_dir / "member.json").exists()
-
-    shutil.rmtree(member.data_dir)
-    (member.folder / "former").rename(member.data_dir)
     member.tree = CURRENT_TREE
-    assert "2 voters" in member.join(server, control_plane=True)
-    assert read_incarnation_record(member.data_dir).incarnation.number == 2
-    assert "other" in member.ask("get", "nodes")
+    assert "Member 2 votes" in member.join(server, "--node-name", "other", control_plane=True)

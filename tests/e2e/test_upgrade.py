@@ -90,7 +90,7 @@ async def wait_for_writes(writers):
     )
 
 
-@pytest.mark.nightly_except(RELEASES[-1])
+@pytest.mark.parametrize("release_tree", [RELEASES[-1]], indirect=True)
 async def test_a_rolling_upgrade_of_three_members_loses_no_acknowledged_write(release_tree, tmp_path):  # noqa: F811
     data_dir = tmp_path / "podium"
     up = ("up", "--detach", "--data-dir", data_dir, "--members", 3, "--runtime", "simulated", "--listen", "127.0.0.1:0")
@@ -115,7 +115,27 @@ async def test_a_rolling_upgrade_of_three_members_loses_no_acknowledged_write(re
             stored = await writer.read_config_maps()
             assert {name: stored.get(name) for name in acknowledged} == acknowledged
             status = json.loads(await run_podium(CURRENT_TREE, "status", "--data-dir", writer.member_dir, "-o", "json"))
-            assert status["cluster"]["incarnation"] == 1, "the log entry of a new incarnation stops earlier releases"
+            assert status["cluster"]["incarnation"] == 1
+    finally:
+        kill_members(data_dir)
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("release_tree", RELEASES[1:-1], indirect=True)
+async def test_the_members_of_an_older_release_are_upgraded_only_together(release_tree, tmp_path):  # noqa: F811
+    data_dir = tmp_path / "podium"
+    up = ("up", "--detach", "--data-dir", data_dir, "--members", 3, "--runtime", "simulated", "--listen", "127.0.0.1:0")
+    writer = Writer(data_dir / "member-1")
+    try:
+        await run_podium(release_tree, *up)
+        async with writer.connect() as client:
+            await client.create(CONFIGMAPS, {"metadata": {"name": "early"}}, "default")
+        await run_podium(CURRENT_TREE, "down", "--data-dir", writer.member_dir)
+        with pytest.raises(AssertionError, match=r"more than one release away .*stop all of them"):
+            await run_podium(CURRENT_TREE, *up)
+        await run_podium(CURRENT_TREE, "down", "--data-dir", data_dir)
+        await run_podium(CURRENT_TREE, *up)
+        assert "early" in await writer.read_config_maps()
     finally:
         kill_members(data_dir)
 

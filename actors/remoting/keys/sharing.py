@@ -1,7 +1,7 @@
 """What two connected nodes of a shared store tell each other about their keys.
 
 ``SHARE`` names a ``Keyed`` actor that both nodes run on the same store. With a prefix, the frame only says that the
-sender has begun or ceased to run that actor; earlier releases ignore such a path.
+sender has begun or ceased to run that actor.
 
 ``LEAVE`` says that the sender stops, and wants
 no more forwarded messages. The other node answers each ``LEAVE`` with ``LEAVE_SEEN``, after all messages that it has
@@ -20,20 +20,17 @@ if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors._core.runtime import Runtime
 
-VERSION = 4
-"""The first protocol version with these frames."""
 CONFIRM_SECONDS = 5.0
 """How long a stopping node waits for a ``LEAVE_SEEN``."""
 RUNS, STOPPED = "//runs/", "//stopped/"
 
 
 class KeySharing:
-    """The state of one connection. With a node of an earlier protocol version, nothing is shared or announced."""
+    """The state of one connection."""
 
-    def __init__(self, system: Runtime, connection: Writer, version: int) -> None:
+    def __init__(self, system: Runtime, connection: Writer) -> None:
         self._system = system
         self._connection = connection
-        self._supported = version >= VERSION
         self._unconfirmed_leaves = 0
         self._confirm_deadline = 0.0
         self.owed_confirmations = 0
@@ -60,24 +57,21 @@ class KeySharing:
 
     def share(self, keyed_path: str) -> None:
         """Record that the store has named the peer as the holder of a key below ``keyed_path``, and tell the peer."""
-        if self._supported and keyed_path not in self.keyed_paths:
+        if keyed_path not in self.keyed_paths:
             self.keyed_paths.add(keyed_path)
             self._connection.write(wire.encode_frame(wire.SHARE, keyed_path.encode()))
 
     def announce_keyed(self, keyed_path: str, is_running: bool) -> None:
         """Tell the peer, which may not run that ``Keyed`` actor, whether its keys can be reached through this node."""
-        if self._supported:
-            self._connection.write(
-                wire.encode_frame(wire.SHARE, f"{RUNS if is_running else STOPPED}{keyed_path}".encode())
-            )
+        path = f"{RUNS if is_running else STOPPED}{keyed_path}"
+        self._connection.write(wire.encode_frame(wire.SHARE, path.encode()))
 
     def announce_leave(self) -> None:
         """Send ``LEAVE``. A peer that has missed one deadline gets no new deadline."""
-        if self._supported:
-            if not self._unconfirmed_leaves:
-                self._confirm_deadline = self._system.clock.monotonic() + CONFIRM_SECONDS
-            self._unconfirmed_leaves += 1
-            self._connection.write(wire.encode_frame(wire.LEAVE, b""))
+        if not self._unconfirmed_leaves:
+            self._confirm_deadline = self._system.clock.monotonic() + CONFIRM_SECONDS
+        self._unconfirmed_leaves += 1
+        self._connection.write(wire.encode_frame(wire.LEAVE, b""))
 
     def confirm_leaves(self) -> None:
         """Answer the peer's ``LEAVE`` frames. Call it when no message for the peer waits for credit."""

@@ -12,7 +12,7 @@ from aiohttp import web
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.client.nodes.joining import ClusterInfo
-from orchestrator.version import __version__
+from orchestrator.version import OLDEST_PEER, __version__
 
 
 async def serve_cluster_info(exchange: Exchange) -> web.Response:
@@ -33,6 +33,7 @@ def build_cluster_info(config: ServerConfig) -> dict[str, object]:
         cluster_cidr=config.cluster_cidr,
         domain=config.cluster_domain,
         version=__version__,
+        oldest_peer=OLDEST_PEER,
         kubernetes_version=config.git_version,
         on_etcd=config.on_etcd,
     ).to_document()

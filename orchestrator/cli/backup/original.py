@@ -52,7 +52,7 @@ def read_original_cluster(snapshot: Path) -> OriginalCluster:
     for record in roster.values():
         if record.address:
             host, port = parse_peer_address(record.address)
-            if record.url or not is_loopback_host(host):  # Earlier releases publish no URL.
+            if record.url or not is_loopback_host(host):  # The oldest backups have no URLs.
                 members[record.url or f"https://{format_url_host(host)}:{DEFAULT_PORT}"] = host, port
     cluster_id = decode_cluster_id(values.get(ID_KEY))
     ranges = values.get(DEFAULT_RANGE_KEY)
@@ -86,7 +86,7 @@ def check_original_members(data_dir: Path, original: OriginalCluster, *, stop: b
 
 
 def _find_running_members(data_dir: Path, original: OriginalCluster) -> dict[str, Incarnation | None]:
-    """The incarnation of each member that answers, by its URL. Members of earlier releases have none."""
+    """The incarnation of each member that answers, by its URL."""
     record = read_incarnation_record(data_dir)
     assert record is not None, "the restore has written it"
     reports = find_predecessors(data_dir, record, original.members)

@@ -13,6 +13,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown, EtcdRefused, EtcdUnavailable
 from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX, encode_key
+from orchestrator.version import __version__
 
 PROOF_SECONDS = 900
 """How long the proof stays in etcd. The command may first have to stop a former daemon with its pods."""
@@ -21,7 +22,7 @@ PROOF_SECONDS = 900
 def prove_etcd_access(config: ClusterConfig, access: ClusterAccess, address: str) -> str:
     """Write the hash of a new secret to etcd, and return the secret. Raises ``JoinError`` and ``CommandError``."""
     try:
-        request_admission("podium join", access, AdmissionRequest(address, knows_incarnations=True))
+        request_admission("podium join", access, AdmissionRequest(address, release=__version__))
     except EtcdProofRequired as challenge:
         config = replace(config, store=config.store or challenge.store)
     secret = secrets.token_hex(32)

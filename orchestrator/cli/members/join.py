@@ -32,6 +32,7 @@ from orchestrator.daemon.encryption_key import register_key_user
 from orchestrator.daemon.joining.discovery import discover_first_reachable_server
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.private_files import create_private_directory
+from orchestrator.version import __version__
 
 VOTE_SECONDS = 120.0
 """How long the command waits for the member's promotion. The member keeps trying after that."""
@@ -129,7 +130,7 @@ def _admit_machine(
         etcd_proof = prove_etcd_access(member_config, access, choose_peer_address(host))
         key_file = member_config.encryption_keys
     elif config.store:
-        raise JoinError(f"{url} does not keep its state in {config.store}, or runs an earlier release")
+        raise JoinError(f"{url} does not keep its state in {config.store}")
     requested = parse_listen(options.listen) if options.listen else config.listen
     if contents.kind in rejoining.SERVER_KINDS:  # Its daemon may hold the port.
         rejoining.stop_former_daemon(data_dir, access, as_member=True, keep_pods=False)
@@ -142,7 +143,7 @@ def _admit_machine(
     last_start.save_start_options(data_dir, last_options | start_options | {"listen": listen})
     rejoins = node_names[0] in former.names and contents.kind is not DataDirKind.EMPTY
     address = choose_peer_address(host, on_etcd=cluster.on_etcd)
-    request = AdmissionRequest(address, node_names[0], rejoins, knows_incarnations=True, etcd_proof=etcd_proof)
+    request = AdmissionRequest(address, node_names[0], rejoins, release=__version__, etcd_proof=etcd_proof)
     admission = request_admission("podium join", access, request)
     key_setting = _save_secret_keys(admission.secret_keys, key_file, data_dir) if admission.secret_keys else {}
     state: MemberState = msgspec.structs.replace(

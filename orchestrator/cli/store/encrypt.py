@@ -41,7 +41,6 @@ def run(options: argparse.Namespace) -> int:
         )
     else:
         print("the Secrets in etcd are in plaintext")
-        print(f"next, before a return to release 0.5.0: etcdctl compact {revision}")
     return 0
 
 
@@ -80,7 +79,7 @@ async def _change_key(config: ClusterConfig, name: str, *, allow_retired: bool) 
         await switch_key(store, name, system.clock, allow_retired=allow_retired)
         await rewrite_secrets(store)
         if await store.ask(GetKeysInUse()) != {name}:
-            raise Refused("conflict", "another command or an earlier release writes Secrets with another key; stop it")
+            raise Refused("conflict", "another command writes Secrets with another key; stop it")
     client = EtcdClient(config.etcd_endpoints, etcd)
     try:
         return await client.read_revision(DEFAULT_PREFIX)

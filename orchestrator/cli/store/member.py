@@ -13,6 +13,7 @@ from orchestrator.cli.store import add_data_dir_argument, add_keys_argument, gat
 from orchestrator.cluster.errors import StartError
 from orchestrator.daemon import datadir
 from orchestrator.daemon.datadir import find_admin_kubeconfig
+from orchestrator.version import __version__
 
 if TYPE_CHECKING:
     from orchestrator.cluster.members.state_file import MemberState
@@ -116,7 +117,7 @@ def add_member(options: argparse.Namespace) -> None:
     if daemon_dir is None or contents.kind is datadir.DataDirKind.NODE:
         raise CommandError(f"podium store: no member runs in {contents.path}, which holds {contents.kind.value}")
     access = load_kubeconfig(find_admin_kubeconfig(daemon_dir))
-    admitted = admission.request_admission("podium store", access, AdmissionRequest(address, knows_incarnations=True))
+    admitted = admission.request_admission("podium store", access, AdmissionRequest(address, release=__version__))
     directory = options.data_dir / f"member-{admitted.member}"
     try:
         admission.prepare_member_directory(directory, admitted, admission.build_member_state(admitted))
@@ -131,10 +132,7 @@ def add_member(options: argparse.Namespace) -> None:
 def request_from_any_member(
     options: argparse.Namespace, path: str, body: dict[str, Any] | None = None
 ) -> dict[str, Any]:
-    """Ask the members on this machine in turn, until a member answers that knows a leader. Raises ``CommandError``.
-
-    A member of an earlier release accepts a change only if it leads.
-    """
+    """Ask the members on this machine in turn, until a member answers that knows a leader. Raises ``CommandError``."""
     daemon_dirs = datadir.inspect_data_dir(options.data_dir).daemon_dirs
     if options.endpoint or len(daemon_dirs) == 1:
         return gateway.send_request(options, path, body)

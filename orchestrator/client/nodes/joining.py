@@ -11,7 +11,7 @@ import msgspec
 
 from orchestrator.client.nodes.incarnation import Incarnation
 from orchestrator.pki.inspection import hash_public_key, parse_certificate, split_certificates
-from orchestrator.version import KUBERNETES_VERSION
+from orchestrator.version import KUBERNETES_VERSION, OLDEST_PEER, __version__
 
 CLUSTER_INFO_PATH = "/podium/v1/cluster"
 """The URL path at which the API server publishes ``ClusterInfo``."""
@@ -54,7 +54,8 @@ CERTIFICATE_START_ANNOTATION = "podium.dev/certificate-start"
 
 class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     """What a joining machine needs to know about the cluster. ``authority`` is the certificate of the cluster's CA as
-    PEM, and ``url`` the address for other machines."""
+    PEM, and ``url`` the address for other machines. The fields with defaults can be missing in a node's stored
+    copy."""
 
     authority: str
     url: str
@@ -62,17 +63,28 @@ class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     domain: str
     version: str
     founding_authority: str = ""
-    """The cluster's first authority, which identifies the cluster after rotations. Earlier releases send none."""
+    """The cluster's first authority, which identifies the cluster after rotations."""
     client_authorities: str = ""
-    """The authorities whose client certificates are accepted, oldest first. Earlier releases send none."""
+    """The authorities whose client certificates are accepted, oldest first."""
     id: str = ""
-    """The cluster's ID. Earlier releases send neither the ID nor the incarnation."""
     incarnation: Incarnation | None = None
     kubernetes_version: str = KUBERNETES_VERSION
-    """The version that the cluster's nodes report. Earlier releases send none."""
+    """The version that the cluster's nodes report."""
     on_etcd: bool = False
     cluster_cidr: str = ""
     """The setting ``clusterCIDR``; empty for ``POD_POOL``."""
+    oldest_peer: str = ""
+    """The oldest release with which the server works."""
+
+    def explain_release_gap(self, url: str) -> str:
+        """Why this release cannot work with the server at ``url``, and the remedy; "" if it can."""
+        if is_older(self.version, OLDEST_PEER):
+            remedy = f"upgrade all machines to {OLDEST_PEER} first, or stop all of them before you start this release"
+        elif is_older(__version__, self.oldest_peer):
+            remedy = f"upgrade this machine to {self.version}"
+        else:
+            return ""
+        return f"{url} runs Podium {self.version}, which is more than one release away from {__version__}; {remedy}"
 
     def is_same_cluster(self, cluster_id: str, founding_authority: str) -> bool:
         """Whether this is the cluster with that ID. If an ID is unknown, the first authorities decide."""
@@ -109,8 +121,10 @@ class AdmissionRequest(msgspec.Struct, frozen=True, rename="camel"):
     node_name: str = ""
     rejoins: bool = False
     """Whether the machine has run the node of that name in this cluster, and has its volumes."""
-    knows_incarnations: bool = False
-    """Whether the machine can read the log entry that begins an incarnation. Earlier releases cannot."""
+    release: str = ""
+    """The machine's version of Podium."""
+    knows_incarnations: bool = True
+    """The last release requires this field."""
     etcd_proof: str = ""
     """For a cluster on etcd, a secret whose ``format_applicant_key`` the machine has written to etcd."""
 
@@ -130,6 +144,12 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     incarnation: Incarnation | None = None
     secret_keys: list[str] = []
     """The lines of the ``encryptionKeys`` file that the Secrets in etcd need."""
+
+
+def is_older(release: str, other: str) -> bool:
+    """Compare the major and minor numbers of two versions of Podium. An empty version is the oldest."""
+    first, second = ([int(number) for number in re.findall(r"[0-9]{1,9}", text)[:2]] for text in (release, other))
+    return first < second
 
 
 def hash_secret(secret: str) -> str:

@@ -9,8 +9,8 @@ Each member offers its names in the same order, so the first name that both memb
 | ``superseded-N`` | the members of N and of its successors | the member of N stops for good |
 | ``other`` | all members | they do not connect |
 
-A member of an earlier release offers no name, and cannot read the log entry that begins an incarnation. It is accepted
-only while the log has no such entry, and never by a member that was rolled back.
+A member without a record of its incarnation, such as one of ``podium store serve``, offers no name. It is accepted only
+in the first incarnation, and never by a member that was rolled back.
 """
 
 from __future__ import annotations
@@ -21,18 +21,9 @@ from pathlib import Path
 
 from orchestrator.client.nodes.incarnation import ROLLBACK, Incarnation
 from orchestrator.cluster.incarnation.record import is_rolled_back, read_incarnation_record, update_incarnation_record
-from orchestrator.health import BackgroundWork
 
 REJOIN_HINT = (
     "`podium token create --control-plane` at another member prints the command that joins again and keeps the volumes"
-)
-EARLIER_RELEASE = BackgroundWork(
-    "member-release",
-    "a member of an earlier release is refused, because the state of the cluster has gone back",
-    "upgrade Podium on that machine, and let it join again",
-    min_failures=1,
-    min_seconds=0,
-    expiry_seconds=60,
 )
 
 
@@ -77,7 +68,7 @@ def list_succession_protocols(predecessor: Incarnation) -> list[str]:
 
 
 def load_fence(data_dir: Path, member: int) -> IncarnationFence | None:
-    """None if the member does not know its incarnation yet, because a member of an earlier release has admitted it."""
+    """None if the member has no record of its incarnation."""
     record = read_incarnation_record(data_dir)
     if record is None:
         return None

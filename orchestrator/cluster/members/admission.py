@@ -79,7 +79,6 @@ class MemberAdmission(Actor):
 
     async def receive(self, message: AdmitMember) -> Admission:
         try:
-            self._check_release(message)
             await self._check_etcd_proof(message)
             if self._config.member:
                 return await self._admit_member(message)
@@ -88,13 +87,6 @@ class MemberAdmission(Actor):
         except (StatusError, ActorError, OSError) as error:
             raise error if isinstance(error, Refused) else Refused("unavailable", str(error)) from None
         raise Refused("unavailable", "the server restarts as the first member of a group")
-
-    def _check_release(self, request: AdmitMember) -> None:
-        """Raise ``Refused`` if the new member could not read the log."""
-        incarnation = read_identity(self._data_dir)[1]
-        if incarnation is not None and incarnation.began and not request.knows_incarnations:
-            reason = f"this machine's release cannot read the cluster's log since {incarnation.format_origin()}"
-            raise Refused(CONFLICT, f"{reason}: upgrade Podium here first")
 
     async def _check_etcd_proof(self, request: AdmitMember) -> None:
         """Raise ``Refused`` unless the machine has written to etcd. A reader may have found a token in a Secret."""

@@ -11,8 +11,9 @@ from actors import ActorError, Ask, Ref, Refused
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.http.limits.bodies import read_body
 from orchestrator.apiserver.http.routing import Access, Exchange, Route
-from orchestrator.client.nodes.joining import MEMBERS_PATH, NODE_NAME_SYNTAX, Admission, AdmissionRequest
+from orchestrator.client.nodes.joining import MEMBERS_PATH, NODE_NAME_SYNTAX, Admission, AdmissionRequest, is_older
 from orchestrator.cluster.members.location import parse_peer_address
+from orchestrator.version import __version__
 
 ADMISSION_ACTOR = "admission"
 ADMISSION_SECONDS = 50.0
@@ -29,7 +30,6 @@ class AdmitMember(Ask[Admission], wire_name="orchestrator.cluster.members.AdmitM
     node_name: str
     server_host: str
     rejoins: bool = False
-    knows_incarnations: bool = False
     etcd_proof: str = ""
 
 
@@ -40,20 +40,15 @@ def build_admission_route(admission: Ref[AdmitMember]) -> Route:
 async def serve_admission(admission: Ref[AdmitMember], exchange: Exchange) -> web.Response:
     """Responds with 409 if the request is refused, 428 if it lacks a proof, and 503 if it should be repeated."""
     request = parse_admission_request(await read_body(exchange.request))
+    if is_older(request.release, __version__):
+        raise errors.status(409, "Conflict", f"a new member needs Podium {__version__}: upgrade this machine first")
     server_host = exchange.request.get_extra_info("sockname", ("127.0.0.1",))[0]
     try:
-        message = AdmitMember(
-            request.address,
-            request.node_name,
-            server_host,
-            request.rejoins,
-            request.knows_incarnations,
-            request.etcd_proof,
-        )
+        message = AdmitMember(request.address, request.node_name, server_host, request.rejoins, request.etcd_proof)
         reply = await admission.ask(message, ADMISSION_SECONDS)
     except Refused as refusal:
         if refusal.code == PROOF_REQUIRED:
-            reason = "a cluster on etcd admits members only through `podium join --control-plane` of 0.5.0 or later"
+            reason = "a cluster on etcd admits members only through `podium join --control-plane`"
             raise errors.status(428, "PreconditionRequired", reason, {"name": refusal.message}) from refusal
         if refusal.code == CONFLICT:
             raise errors.status(409, "Conflict", refusal.message) from refusal

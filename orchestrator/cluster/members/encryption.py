@@ -1,6 +1,6 @@
 """How the members on etcd change the key of their Secrets: propose a key, collect all answers, switch, and rewrite.
 
-Every change asks all members again, because a member may have lost the key or gone back to an earlier release.
+Every change asks all members again, because a member may have lost the key.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ class EncryptionGate(Actor):
 
 async def switch_key(store: Ref[StoreRequest], name: str, clock: Clock, *, allow_retired: bool = False) -> None:
     """Make all members write with the key ``name``, or in plaintext for "". Raises ``ActorError``."""
-    used = (await ENCRYPTION.read(store)).list_used_keys()  # The answer of a member of 0.6.0 drops the earlier keys.
+    used = (await ENCRYPTION.read(store)).list_used_keys()
     if name in used[:-1] and not allow_retired:
         remedy = f"make key {used[-1]} or a new key the first line of the key file, or add --allow-retired-key"
         raise Refused("unsafe", f"key {name} is retired, because key {used[-1]} has replaced it; {remedy}")

@@ -20,7 +20,7 @@ ROSTER_KEY = "members/roster"
 class MemberRecord(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     address: str = ""
     url: str = ""
-    """The URL of the member's API server. Members of earlier releases publish none."""
+    """The URL of the member's API server. Empty in the records of the first release."""
     node_names: tuple[str, ...] = ()
     pod_ranges: tuple[str, ...] = ()
     """The address ranges of the member's pods: IPv4, and in a dual-stack cluster also IPv6."""

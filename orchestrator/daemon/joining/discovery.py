@@ -51,7 +51,10 @@ def discover_cluster(url: str, ca_hash: str) -> ClusterInfo:
             f"{url} is not the cluster of this command: its authority has the hash {actual_hash}, expected {ca_hash}; "
             "`podium token create` there prints the right command"
         )
-    return _fetch_cluster_info(url, pinned)[0]
+    cluster = _fetch_cluster_info(url, pinned)[0]
+    if gap := cluster.explain_release_gap(url):
+        raise JoinError(gap)
+    return cluster
 
 
 def fetch_unverified_authority(url: str) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -90,7 +89,8 @@ def must_join_again(data_dir: Path, url: str, cluster: ClusterInfo) -> bool:
 async def update_membership_state(data_dir: Path, transport: HttpTransport) -> Membership | None:
     """Ask the cluster, and store its ID, incarnation and version, and why it refuses the node. Returns the result.
 
-    Returns None if no server answers, or if the node is leaving the cluster. Raises ``OSError``.
+    Returns None if no server answers, or if the node is leaving the cluster. Raises ``OSError``, and ``JoinError`` if
+    the releases of the node and the server are too far apart.
     """
     membership, access = read_membership(data_dir), transport.access
     if membership is None:
@@ -98,6 +98,8 @@ async def update_membership_state(data_dir: Path, transport: HttpTransport) -> M
     report = await asyncio.to_thread(find_server, membership, [access.server, *access.others], access.certificate)
     if report is None:
         return None
+    if report.is_verified and (gap := report.cluster.explain_release_gap(report.url)):
+        raise JoinError(gap)
     cluster, refusal = report.cluster, explain_refused_credentials(report, membership, access.certificate)
     is_adopted = not refusal and (has_later_incarnation(cluster, membership) or not membership.cluster.id)
     if is_adopted and cluster.incarnation and has_later_incarnation(cluster, membership):
@@ -155,8 +157,14 @@ class MembershipWatcher(Actor):
 
     async def _check_membership(self) -> None:
         updated = None
-        with suppress(OSError):  # The next check stores the result. The kubelet reports a full disk.
+        try:
             updated = await update_membership_state(self._data_dir, self._transport)
+        except OSError:
+            pass  # The next check stores the result. The kubelet reports a full disk.
+        except JoinError as error:
+            if str(error) != self._refusal:
+                self.context.log.error("this node does not fit its cluster's release", reason=str(error))
+            self._refusal = str(error)
         if updated is not None:
             if updated.refusal not in ("", self._refusal):
                 self.context.log.error("this node must join again", reason=updated.refusal)

@@ -78,10 +78,5 @@ class RemoteKubelet(Actor):
     async def _manage_volume_directory(self, request: ManageVolumeDirectory) -> VolumeDirectory:
         query = {"path": request.path, "legacy": "true" if request.legacy else "false"}
         query |= {"siblings": "true"} if request.with_siblings else {}
-        try:
-            body = await self._client.request(HTTP_METHODS[request.action], VOLUMES_PATH, query)
-        except Refused as refused:
-            if refused.code != "not-found":
-                raise
-            raise Refused("failed", "the node runs an earlier release of Podium and must be upgraded") from refused
+        body = await self._client.request(HTTP_METHODS[request.action], VOLUMES_PATH, query)
         return msgspec.json.decode(body, type=VolumeDirectory)

@@ -18,7 +18,7 @@ from tests.actors.durable.purses import (
     show,
 )
 from tests.actors.durable.releases_model import create_id
-from tests.e2e.releases import CURRENT_TREE, RELEASES, extract_release, run_python
+from tests.e2e.releases import CURRENT_TREE, extract_release, run_python
 
 
 class Doubling(Coins):
@@ -165,17 +165,6 @@ try:
 except StartFailed:
     print("refused")
 """
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("commit", RELEASES)
-async def test_an_earlier_release_refuses_a_state_once_it_has_a_number(commit, tmp_path):
-    """SEMANTICS 22.23"""
-    release, path = extract_release(commit, tmp_path), tmp_path / "state.db"
-    run_python(release, "-c", RELEASED_PROGRAM, path, "CoinEvents", 10)
-    assert await show(path, DoublingEvents) == {"coins": 20}
-    assert "refused" in run_python(release, "-c", RELEASED_PROGRAM, path, "CoinEvents", 1)
-    assert await show(path, DoublingEvents) == {"coins": 20}
 
 
 @pytest.mark.slow

@@ -1,19 +1,16 @@
-"""The source trees of the releases that exchange messages with the current code."""
+"""The source of the actor library in the releases."""
 
 import subprocess
-from pathlib import Path
 
 import pytest
 
 from tests.e2e.binaries import skip_unavailable
-
-RELEASES = ("b3de7e72", "7b8cd725", "2a87e8c4", "5d350f43", "f8f20230", "0a04c6a9")
-CURRENT_TREE = Path(__file__).parents[3]
+from tests.e2e.releases import CURRENT_TREE, RELEASES
 
 
-@pytest.fixture(scope="module", params=RELEASES)
+@pytest.fixture(scope="module", params=RELEASES[-1:])
 def trees(request, tmp_path_factory):
-    """The directories that contain the package ``actors``."""
+    """The directories that contain the package ``actors``, by default with the last release."""
     archive = subprocess.run(["git", "-C", CURRENT_TREE, "archive", request.param, "actors"], capture_output=True)
     if archive.returncode:
         skip_unavailable(f"the commit {request.param} is not in this clone; `git fetch --unshallow` gets it")

@@ -1,4 +1,4 @@
-"""This tree and the last releases read each other's stores, and exchange messages."""
+"""This tree opens the stores of all releases, and works together with the last release."""
 
 import os
 import subprocess
@@ -11,6 +11,7 @@ import pytest
 from tests.actors.encoding.release_trees import (
     trees,  # noqa: F401
 )
+from tests.e2e.releases import RELEASES
 
 pytestmark = pytest.mark.slow
 
@@ -31,7 +32,12 @@ def run(tree, *arguments, **variables):
 
 
 @pytest.mark.parametrize(
-    ("writer", "reader", "variables"), [("release", "current", {"OFFERS_EXPIRED": "1"}), ("current", "release", {})]
+    ("trees", "writer", "reader", "variables"),
+    [
+        *((release, "release", "current", {"OFFERS_EXPIRED": "1"}) for release in RELEASES[1:]),
+        (RELEASES[-1], "current", "release", {}),
+    ],
+    indirect=["trees"],
 )
 def test_state_events_reminders_and_jobs_of_the_other_version_open(trees, tmp_path, writer, reader, variables):  # noqa: F811
     """SEMANTICS 22.9, 22.15"""

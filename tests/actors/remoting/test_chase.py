@@ -10,9 +10,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from actors import Actor, Ask, AskTimeout, Ref, Refused, System
-from actors._core.asks import CYCLE
-from actors.remoting import chase, handshake, peer
+from actors import Actor, Ask, AskTimeout, Ref, System
+from actors.remoting import chase
 from actors.remoting.errors import ConnectionViolation
 from actors.testing import MemoryNetwork
 from tests.actors.circle import Member, Pass
@@ -137,31 +136,6 @@ async def test_who_waits_for_one_that_is_only_slow_is_in_no_circle() -> None:
         with pytest.raises(AskTimeout):
             await c.ref("c").ask(Slow(0.0, (a.ref("a"),)), timeout=1.0)
         await asyncio.gather(slow, return_exceptions=True)
-
-
-async def test_a_peer_without_chases_waits_for_the_deadline(monkeypatch: pytest.MonkeyPatch) -> None:
-    """SEMANTICS 15.11"""
-    monkeypatch.setattr(handshake, "HIGHEST_VERSION", 1)
-    monkeypatch.setattr(peer, "HIGHEST_VERSION", 1)
-    async with start_connected_nodes("ab") as (a, b):
-        with pytest.raises(AskTimeout):
-            await a.ref("a").ask(Pass([b.ref("b"), a.ref("a")]), timeout=1.0)
-        await asyncio.sleep(10.0)
-
-
-async def test_an_older_peer_reads_a_circle_as_a_refusal(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(peer, "HIGHEST_VERSION", 1)
-    async with two_nodes() as (a, b):
-
-        class Silent(Actor):
-            async def receive(self, message: Any) -> Any:
-                b.asks.complete(next(iter(b.asks.waiting)), CYCLE, b.codec.encode_value(["x/x", "y/y", "x/x"]))
-                return self.context.later(asyncio.sleep(0), "nothing")
-
-        await b.spawn(Silent, name="silent")
-        with pytest.raises(Refused, match="x/x -> y/y -> x/x") as refused:
-            await a.ref("silent", "b").ask(Pass([]))
-        assert refused.value.code == "cycle"
 
 
 @pytest.mark.parametrize("data", [b"", b"\xc1", msgspec.msgpack.encode(["x"]), b"\xff" * 100])

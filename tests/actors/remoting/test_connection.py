@@ -130,16 +130,17 @@ async def test_a_wrong_secret_is_refused_and_said() -> None:
         assert b.remoting.refusals == {"secret": 1}
 
 
-async def test_a_version_that_is_not_spoken_is_refused_and_said() -> None:
+@pytest.mark.parametrize(("lowest", "highest"), [(1, 3), (7, 9)])
+async def test_a_version_that_is_not_spoken_is_refused_and_said(lowest, highest) -> None:
     """SEMANTICS 15.11"""
     async with two_nodes(connection=False) as (a, b):
-        old = structs.replace(a.remoting.new_hello("secret"), lowest=7, highest=9)
+        old = structs.replace(a.remoting.new_hello("secret"), lowest=lowest, highest=highest)
         prover = SecretProver(SECRET)
         dialer, acceptor = (
             Handshake(old, prover, dialer=True),
             Handshake(b.remoting.new_hello("secret"), prover, dialer=False),
         )
-        with pytest.raises(ConnectionViolation, match="expected protocol version 1 to 4, found 7 to 9") as refused:
+        with pytest.raises(ConnectionViolation, match=f"found {lowest} to {highest}: upgrade one release") as refused:
             acceptor.receive(wire.HELLO, dialer.begin()[5:])
         assert refused.value.code == "version"
 

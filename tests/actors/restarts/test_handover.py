@@ -6,7 +6,6 @@ from contextlib import AsyncExitStack, asynccontextmanager
 import pytest
 
 from actors import Actor, Down, Keyed, Limits, Mailbox, System, child
-from actors.remoting import peer
 from actors.testing import MemoryNetwork, SharedMemoryStore
 from tests.actors.restarts.accounts import Account, Book, ListEntries, Locate, Note
 from tests.actors.restarts.simulation import SECRET, run_seed
@@ -209,14 +208,3 @@ async def test_an_unreachable_peer_delays_a_stop_by_five_seconds():
         assert await measure_stop(old) == pytest.approx(5.0, abs=0.2)
         systems.network.heal()
         await asyncio.sleep(10.0)
-
-
-async def test_a_peer_of_protocol_version_3_gets_none_of_the_new_frames(monkeypatch):
-    monkeypatch.setattr(peer, "HIGHEST_VERSION", 3)
-    async with start_pair() as (_, old, new):
-        sharing = new.remoting.peers["old"].sharing
-        await old.stop()
-        await asyncio.sleep(0.2)
-        assert await find(new).ask(Locate()) == "new"
-        assert not sharing.leaving
-        assert not sharing.keyed_paths

@@ -12,13 +12,12 @@ from orchestrator.cluster.incarnation.fence import IncarnationFence
 from orchestrator.cluster.incarnation.record import IncarnationRecord, read_incarnation_record, write_incarnation_record
 from orchestrator.cluster.keys import ensure_member_certificate
 from orchestrator.cluster.membership import load_member_tls
-from tests.support.degradations import read_causes
 
 pytestmark = pytest.mark.real_loop
 
 FIRST, RESTORED = (FIRST_INCARNATION, False), (FIRST_INCARNATION.build_successor(RESTORE, 1000), False)
 OLD_COPY, ROLLED_BACK = (FIRST_INCARNATION, True), (FIRST_INCARNATION.build_successor(ROLLBACK, 1000), False)
-EARLIER_RELEASE = None
+WITHOUT_RECORD = None
 
 
 @pytest.mark.parametrize(
@@ -32,10 +31,10 @@ EARLIER_RELEASE = None
         (OLD_COPY, FIRST, "refused"),
         (OLD_COPY, OLD_COPY, "connected"),
         (OLD_COPY, ROLLED_BACK, "connected"),
-        (FIRST, EARLIER_RELEASE, "connected"),
-        (RESTORED, EARLIER_RELEASE, "member-release"),
-        (ROLLED_BACK, EARLIER_RELEASE, "member-release"),
-        (OLD_COPY, EARLIER_RELEASE, "member-release"),
+        (FIRST, WITHOUT_RECORD, "connected"),
+        (RESTORED, WITHOUT_RECORD, "refused"),
+        (ROLLED_BACK, WITHOUT_RECORD, "refused"),
+        (OLD_COPY, WITHOUT_RECORD, "refused"),
     ],
 )
 async def test_only_members_with_the_same_history_connect(tmp_path, own, peer, outcome):
@@ -46,7 +45,7 @@ async def test_only_members_with_the_same_history_connect(tmp_path, own, peer, o
     async with System("podium-1") as first, System("podium-2") as second:
         address = await second.listen("tcp://127.0.0.1:0", load_member_tls(tmp_path, 2, peer_fence))
         with suppress(PeerRefused, Unreachable):
-            await first.connect(address, load_member_tls(tmp_path, 1, IncarnationFence(tmp_path, 1, *own), first))
-        outcomes = ["connected"] * ("podium-2" in first.remoting.peers) + list(read_causes(first))
+            await first.connect(address, load_member_tls(tmp_path, 1, IncarnationFence(tmp_path, 1, *own)))
+        outcomes = ["connected"] * ("podium-2" in first.remoting.peers)
     outcomes += ["superseded"] * read_incarnation_record(tmp_path).is_superseded
     assert (outcomes or ["refused"]) == [outcome]

@@ -17,6 +17,7 @@ from orchestrator.client.nodes.joining import ClusterInfo, compute_ca_hash
 from orchestrator.daemon.joining.discovery import check_clock_skew, discover_cluster, discover_first_reachable_server
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.pki.certificates import CertKeyPair, make_ca, make_serving_cert
+from orchestrator.version import __version__
 from tests.pki.serving import build_server_tls_context
 
 NOW = datetime.datetime.now(datetime.UTC)
@@ -61,12 +62,27 @@ def serve_document(
 
 
 def cluster_info(url: str = "https://10.0.0.1:6443") -> ClusterInfo:
-    return ClusterInfo(AUTHORITY, url, "10.96.0.0/12", "cluster.local", "0.1.0")
+    return ClusterInfo(AUTHORITY, url, "10.96.0.0/12", "cluster.local", __version__)
 
 
 def test_the_right_hash_returns_the_cluster_info(tmp_path: Path) -> None:
     with serve_document(tmp_path, cluster_info().to_document()) as url:
         assert discover_cluster(url, compute_ca_hash(AUTHORITY)) == cluster_info()
+
+
+@pytest.mark.parametrize(
+    ("fields", "remedy"),
+    [
+        ({"version": "0.6.0"}, "upgrade all machines to"),
+        ({"version": "7.1.0", "oldestPeer": "7.0.0"}, "this machine to 7.1"),
+    ],
+)
+def test_a_server_that_is_more_than_one_release_away_is_refused(tmp_path: Path, fields, remedy) -> None:
+    with (
+        serve_document(tmp_path, cluster_info().to_document() | fields) as url,
+        pytest.raises(JoinError, match=f"runs Podium {fields['version']}, .*{remedy}"),
+    ):
+        discover_cluster(url, compute_ca_hash(AUTHORITY))
 
 
 def test_another_authority_is_refused_by_its_hash(tmp_path: Path) -> None:

@@ -9,16 +9,17 @@ from msgspec.structs import replace
 
 from orchestrator.client.nodes.joining import ClusterInfo
 from orchestrator.daemon.joining import membership_check
+from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.membership_file import Membership, read_membership, write_membership
 from orchestrator.pki.certificates import make_ca, make_client_cert
-from orchestrator.version import KUBERNETES_VERSION
+from orchestrator.version import KUBERNETES_VERSION, OLDEST_PEER
 
 
 @pytest.mark.real_loop
-async def test_a_node_stores_the_kubernetes_version_of_its_server(tmp_path, monkeypatch):
+async def test_a_node_stores_the_kubernetes_version_of_its_server_and_refuses_a_distant_release(tmp_path, monkeypatch):
     now, url = datetime.datetime.now(datetime.UTC), "https://127.0.0.1:1"
     authority = make_ca(now)
-    info = ClusterInfo(authority.certificate.decode(), url, "10.96.0.0/12", "cluster.local", "0.2.0", id="a")
+    info = ClusterInfo(authority.certificate.decode(), url, "10.96.0.0/12", "cluster.local", OLDEST_PEER, id="a")
     write_membership(tmp_path, Membership(url=url, cluster=info, name="other", address="127.0.0.1"))
     document = json.loads((tmp_path / "joined/node.json").read_text())
     del document["cluster"]["kubernetesVersion"]  # as in the file of an earlier release
@@ -31,3 +32,8 @@ async def test_a_node_stores_the_kubernetes_version_of_its_server(tmp_path, monk
     transport = SimpleNamespace(access=SimpleNamespace(server=url, others=(), certificate=certificate))
     await membership_check.update_membership_state(tmp_path, transport)
     assert read_membership(tmp_path).cluster.kubernetes_version == "v1.99.0+podium"
+
+    report.cluster = replace(info, version="0.6.0")
+    with pytest.raises(JoinError, match="more than one release away"):
+        await membership_check.update_membership_state(tmp_path, transport)
+    assert not read_membership(tmp_path).refusal, "the node need not join again"
