@@ -16,20 +16,22 @@ from orchestrator.apimachinery.encoded import Object
 CONTROLLER = "podium.dev/ingress"
 INGRESS_CLASS = "podium"
 BORROWED_CLASSES = ("nginx", "traefik")
-"""The classes of other controllers that the router can serve. It denies their Ingresses that have access control."""
+"""The classes of other controllers that the router can serve."""
 LEGACY_CLASS_ANNOTATION = "kubernetes.io/ingress.class"
 """The annotation that named the class before ``spec.ingressClassName`` existed."""
 
 NGINX = "nginx.ingress.kubernetes.io/"
 CONTROLLER_KEY = re.compile(
-    r"(.*\.)?(ingress\.kubernetes\.io|nginx\.(org|com)|haproxy\.org|haproxy-ingress\.github\.io|konghq\.com|traefik\.io"
-    r"|projectcontour\.io|ingress\.(cilium|pomerium)\.io|apisix\.apache\.org|router\.openshift\.io|gke\.io)/"
+    r"(.*\.)?(ingress\.kubernetes\.io|(nginx|haproxy)\.(org|com)|haproxy-ingress\.github\.io|konghq\.com|traefik\.io"
+    r"|projectcontour\.io|ingress\.(cilium|pomerium)\.io|apisix\.apache\.org|router\.openshift\.io|gke\.io"
+    r"|higress\.io|ngrok\.com|ingress\.citrix\.com)/|zalando\.org/skipper-"
     r"|kubernetes\.io/ingress\.(?!class$)"
 )
 """Matches the start of the annotations for Ingress controllers."""
 ACCESS_CONTROL_NAME = re.compile(
     r"auth|jwt|source-range|(allow|deny|white|black|block)-?list|inbound-cidrs|policy$|policies|modsecurity"
-    r"|middlewares|plugins|snippet|tls\.options"
+    r"|middlewares|plugin|snippet|tls\.options|oidc|allowed_|(allow|block)-methods|client-ca|security-groups|waf"
+    r"|app-protect|skipper-(filter|predicate|routes)"
 )
 """Matches a part of the names of annotations that restrict clients, or that can."""
 UNRESTRICTED_VALUES = ("", "false", "off")
@@ -95,7 +97,7 @@ class IngressOptions:
 
     @property
     def is_denied(self) -> bool:
-        return bool(self.access_control) and self.class_name in BORROWED_CLASSES
+        return bool(self.access_control)
 
     @property
     def wants_ssl_redirect(self) -> bool:
@@ -112,8 +114,7 @@ class IngressOptions:
         return path.get("pathType") != "Exact" and (is_rewritten or self.is_on("use-regex"))
 
     def describe_access_control(self) -> str:
-        effect = "answers 403" if self.is_denied else "serves everybody"
-        return f"{effect}, because the built-in router lacks the access control of {self.access_control[0]}"
+        return f"answers 403, because the built-in router lacks the access control of {self.access_control[0]}"
 
 
 def read_options(ingress: Object) -> IngressOptions:

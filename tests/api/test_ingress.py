@@ -54,7 +54,7 @@ async def test_creates_and_updates_get_warnings_only_for_the_built_in_router(con
 @pytest.mark.parametrize(
     ("class_name", "annotations", "text"),
     [
-        ("podium", PASSWORD, "ingress/web serves everybody"),
+        ("podium", PASSWORD, "ingress/web answers 403"),
         ("nginx", PASSWORD, "ingress/web answers 403"),
         ("podium", {"canary": "true"}, f"ingress/web is served, but {IGNORES} {NGINX}canary"),
         ("other", PASSWORD, ""),

@@ -19,7 +19,9 @@ class RouteAttachment(NamedTuple):
 
     parent: Object
     listeners: tuple[tuple[GatewayListener, tuple[str, ...]], ...]
-    """Each listener with the hostnames that it and the route have in common; "" is every host."""
+    """Each listener with the hostnames that it and the route have in common; "" is every host.
+
+    A route that is rejected for a filter keeps its listeners, so that its requests fail."""
     rejection: ConditionError | None
 
 
@@ -60,12 +62,9 @@ def attach_route(
     if not common:
         text = "no listener has a hostname in common with the route"
         return RouteAttachment(parent, (), ConditionError("NoMatchingListenerHostname", text))
-    unsupported = next((name for name in _iter_filter_types(route) if name not in SUPPORTED_FILTERS), None)
-    if unsupported is not None:
-        return RouteAttachment(
-            parent, (), ConditionError("UnsupportedValue", f"filters of type {unsupported} are not supported")
-        )
-    return RouteAttachment(parent, tuple(common), None)
+    unsupported = next(filter(None, map(find_unsupported_filter, route["spec"].get("rules") or ())), "")
+    rejection = ConditionError("UnsupportedValue", f"filters of type {unsupported} are not supported")
+    return RouteAttachment(parent, tuple(common), rejection if unsupported else None)
 
 
 def _intersect_hostnames(listener: str, hostnames: Sequence[str]) -> Iterator[str]:
@@ -84,11 +83,11 @@ def hostname_covers(pattern: str, name: str) -> bool:
     return pattern.startswith("*.") and name.endswith(pattern[1:]) and len(name) > len(pattern) - 1
 
 
-def _iter_filter_types(route: Object) -> Iterator[str]:
-    for rule in route["spec"].get("rules") or ():
-        yield from (route_filter["type"] for route_filter in rule.get("filters") or ())
-        for backend in rule.get("backendRefs") or ():
-            yield from (route_filter["type"] for route_filter in backend.get("filters") or ())
+def find_unsupported_filter(rule: Object) -> str:
+    """The type of the first filter of a rule or of its backends that the router cannot apply; "" if there is none."""
+    owners = (rule, *(rule.get("backendRefs") or ()))
+    types = (str(route_filter["type"]) for owner in owners for route_filter in owner.get("filters") or ())
+    return next((name for name in types if name not in SUPPORTED_FILTERS), "")
 
 
 def find_unresolved_backend(route: Object, info: ClusterInfo) -> ConditionError | None:

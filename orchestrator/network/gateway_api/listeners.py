@@ -77,7 +77,21 @@ def validate_listeners(gateway: Object, info: ClusterInfo) -> list[GatewayListen
     specs: Sequence[Object] = gateway["spec"].get("listeners") or ()
     port_host_counts = Counter((spec["port"], (spec.get("hostname") or "").lower()) for spec in specs)
     namespace = gateway["metadata"]["namespace"]
-    return [_validate_listener(spec, specs, port_host_counts, namespace, info) for spec in specs]
+    listeners = (_validate_listener(spec, specs, port_host_counts, namespace, info) for spec in specs)
+    rejection = ConditionError("UnsupportedValue", "the validation of client certificates is not supported")
+    return [
+        listener._replace(rejection=rejection) if _requires_client_certificates(gateway, listener) else listener
+        for listener in listeners
+    ]
+
+
+def _requires_client_certificates(gateway: Object, listener: GatewayListener) -> bool:
+    """Gateway API 1.4 has moved the setting from the listener to the Gateway."""
+    frontend = (gateway["spec"].get("tls") or {}).get("frontend") or {}
+    own_settings = (entry.get("tls") for entry in frontend.get("perPort") or () if entry.get("port") == listener.port)
+    settings = next(own_settings, frontend.get("default")) or {}
+    validation = (listener.spec.get("tls") or {}).get("frontendValidation") or settings.get("validation") or {}
+    return listener.is_secure and bool(validation) and validation.get("mode") != "AllowInsecureFallback"
 
 
 def _validate_listener(

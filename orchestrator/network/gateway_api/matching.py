@@ -8,10 +8,10 @@ from typing import Any, NamedTuple
 
 from orchestrator.apimachinery.durations import parse_go_duration
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.network.gateway_api.attachment import check_backend
+from orchestrator.network.gateway_api.attachment import check_backend, find_unsupported_filter
 from orchestrator.network.gateway_api.cluster_info import ClusterInfo, parse_reference
 from orchestrator.network.ingress.path_index import PathIndex
-from orchestrator.network.ingress.table import ServiceBackend
+from orchestrator.network.ingress.table import ServiceBackend, normalize_path
 
 GRPC = "GRPCRoute"
 MAX_HOSTNAME_LENGTH = 253
@@ -42,6 +42,8 @@ class RouteRule(NamedTuple):
     timeout_seconds: float | None
     """The timeout of a request; None means no timeout."""
     mirrors: tuple[MirrorRule, ...] = ()
+    is_denied: bool = False
+    """Whether the rule has a filter that the router lacks. That may be access control, so the requests fail."""
 
     def choose_backend(self, point: float) -> WeightedBackend | None:
         """Choose a backend by weight, given a random ``point`` in [0, 1). Returns None if no backend has a weight."""
@@ -87,21 +89,32 @@ class ListenerTable:
 
     def __init__(self) -> None:
         self.route_count = 0
+        self.accepted_count = 0
         self._hosts: dict[str, PathIndex[RouteEntry]] = {}
 
-    def add_route(self, entries: Iterable[RouteEntry]) -> None:
+    def add_route(self, entries: Iterable[RouteEntry], *, is_accepted: bool = True) -> None:
         self.route_count += 1
+        self.accepted_count += is_accepted
         for entry in entries:
             self._hosts.setdefault(entry.hostname, PathIndex()).add(entry.path, entry)
 
-    def remove_route(self, entries: Iterable[RouteEntry]) -> None:
+    def remove_route(self, entries: Iterable[RouteEntry], *, is_accepted: bool = True) -> None:
         self.route_count -= 1
+        self.accepted_count -= is_accepted
         for entry in entries:
             self._hosts[entry.hostname].remove(entry.path, entry)
             if not self._hosts[entry.hostname]:
                 del self._hosts[entry.hostname]
 
     def find(self, request: RequestAttributes) -> RouteEntry | None:
+        """A denied rule also gets the other spellings of its paths, which a backend may resolve."""
+        if (path := normalize_path(request.path)) != request.path:
+            entry = self._find_first(request._replace(path=path))
+            if entry is not None and entry.rule.is_denied:
+                return entry
+        return self._find_first(request)
+
+    def _find_first(self, request: RequestAttributes) -> RouteEntry | None:
         for hostname in _list_covering_hostnames(request.host):
             if hostname in self._hosts:
                 for entry in sorted(self._hosts[hostname].list_candidates(request.path), key=lambda entry: entry.order):
@@ -133,7 +146,10 @@ def _list_covering_hostnames(host: str) -> list[str]:
 
 
 def build_route_entries(route: Object, hostnames: Sequence[str], info: ClusterInfo) -> list[RouteEntry]:
-    """The entries of a route for the hostnames that it has in common with a listener."""
+    """The entries of a route for the hostnames that it has in common with a listener.
+
+    A route with an unsupported filter is not accepted, and only its denied rules have entries.
+    """
     metadata = route["metadata"]
     age = metadata.get("creationTimestamp") or "", metadata["namespace"], metadata["name"]
     route_entries = []
@@ -151,7 +167,7 @@ def build_route_entries(route: Object, hostnames: Sequence[str], info: ClusterIn
             order = (*rank, *age, number, position)
             for hostname in hostnames:
                 route_entries.append(RouteEntry(order, hostname, predicates, prefix, route_rule, base_path))
-    return route_entries
+    return [entry for entry in route_entries if entry.rule.is_denied] or route_entries
 
 
 def _parse_rule(rule: Object, kind: str, namespace: str, info: ClusterInfo) -> RouteRule:
@@ -161,6 +177,8 @@ def _parse_rule(rule: Object, kind: str, namespace: str, info: ClusterInfo) -> R
         target = parse_reference(backend, namespace, "Service")
         return ServiceBackend(target.namespace, target.name, backend["port"], http2=kind == GRPC)
 
+    if find_unsupported_filter(rule):
+        return RouteRule((), (), None, is_denied=True)
     shares = (
         WeightedBackend(backend_ref.get("weight", 1), resolve_backend(backend_ref), backend_ref.get("filters") or ())
         for backend_ref in rule.get("backendRefs") or ()

@@ -467,6 +467,8 @@ class GatewayRouter(Actor):
         if entry is None:
             return error_response(request, 404, "No route serves this request.")
         rule, target = entry.rule, request.raw_path
+        if rule.is_denied:
+            return error_response(request, 500, "This route has a filter that Podium lacks.")
         cors = find_cors_filter(rule.filters)
         if cors is not None and is_preflight(request.method, request.headers):
             return web.Response(status=204, headers=preflight_response_headers(cors, request.headers))

@@ -25,6 +25,7 @@ class ListenerRoutes(NamedTuple):
     gateway: str
     listener: str
     entries: Sequence[RouteEntry]
+    is_accepted: bool
 
 
 def read_route(
@@ -39,7 +40,10 @@ def read_route(
             attachments.append(attachment)
             routes += (
                 ListenerRoutes(
-                    key, listener.name, build_route_entries(route, hosts, info) if listener.is_served else ()
+                    key,
+                    listener.name,
+                    build_route_entries(route, hosts, info) if listener.is_served else (),
+                    attachment.rejection is None,
                 )
                 for listener, hosts in attachment.listeners
             )
@@ -61,10 +65,10 @@ class AttachedRoutes:
         previous = self._routes.pop(key, ())
         if attachments:
             self._routes[key] = attachments
-        for gateway, listener, entries in attachments:
-            self._tables.setdefault((gateway, listener), ListenerTable()).add_route(entries)
-        for gateway, listener, entries in previous:
-            self._tables[gateway, listener].remove_route(entries)
+        for gateway, listener, entries, is_accepted in attachments:
+            self._tables.setdefault((gateway, listener), ListenerTable()).add_route(entries, is_accepted=is_accepted)
+        for gateway, listener, entries, is_accepted in previous:
+            self._tables[gateway, listener].remove_route(entries, is_accepted=is_accepted)
             if not self._tables[gateway, listener].route_count:
                 del self._tables[gateway, listener]
         return [attachment.gateway for attachment in (*previous, *attachments)]
@@ -78,8 +82,8 @@ class AttachedRoutes:
         return {port: RouteTable(hosts) for port, hosts in hosts_by_port.items()}
 
     def count_routes(self, gateway: str, listeners: Iterable[GatewayListener]) -> dict[str, int]:
-        """The number of routes of each listener."""
-        return {listener.name: self._get_table(gateway, listener).route_count for listener in listeners}
+        """The number of accepted routes of each listener."""
+        return {listener.name: self._get_table(gateway, listener).accepted_count for listener in listeners}
 
     def _get_table(self, gateway: str, listener: GatewayListener) -> ListenerTable:
         return self._tables.get((gateway, listener.name)) or ListenerTable()

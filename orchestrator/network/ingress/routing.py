@@ -22,7 +22,7 @@ class IngressRouting(NamedTuple):
 def compute_routing(ingresses: Mapping[str, Object]) -> IngressRouting:
     """``ingresses`` has the Ingresses by their keys."""
     problems = {
-        key: f"{key} has {options.access_control[0]} and {'answers 403' if options.is_denied else 'serves everybody'}"
+        key: f"{key} has {options.access_control[0]} and answers 403"
         for key, ingress in ingresses.items()
         if (options := read_options(ingress)).access_control
     }

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from orchestrator.api.ingress import IngressOptions, compile_path, rank_ingress, read_options
+from orchestrator.api.ingress import IngressOptions, compile_path, is_canary, rank_ingress, read_options
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.network.ingress.actions import build_cors_filter
 from orchestrator.network.ingress.host_options import (
@@ -123,7 +123,7 @@ def build_table(ingresses: Iterable[Object]) -> IngressTable:
     """The table of these Ingresses. Of two rules for the same host and path, ``rank_ingress`` chooses one."""
     table, denied_hosts, rules_by_host = IngressTable(), {}, dict[str, list[PathRule]]()
     ranked = sorted(ingresses, key=rank_ingress)
-    shared = collect_host_options(ranked)
+    shared, protected_hosts = collect_host_options(ranked), set[str]()
     for ingress in ranked:
         options = read_options(ingress)
         hosts = {host: shared[ingress["metadata"]["namespace"], host] for host, _ in list_rules(ingress)}
@@ -131,6 +131,8 @@ def build_table(ingresses: Iterable[Object]) -> IngressTable:
             any(word in key for key in options.ignored for word in HOST_WIDE_WORDS)
             or any(has_unusable_path(rule, hosts[host].extend_options(options)) for host, rule in list_rules(ingress))
         )
+        if options.is_denied and not is_canary(ingress):
+            protected_hosts.update(hosts)
         for host in hosts:
             rules_by_host.setdefault(host, [])
             if host and options.is_on("from-to-www-redirect"):
@@ -140,7 +142,8 @@ def build_table(ingresses: Iterable[Object]) -> IngressTable:
                 table.default = table.default or rule
             elif denies_hosts:
                 denied_hosts[key] = [replace(rule, path="/", exact=False, pattern=None, matches_literally=True)]
-            else:
+            # A canary has no access control of its own, because it inherits that of its main Ingress.
+            elif options.is_denied or not (is_canary(ingress) and key in protected_hosts):
                 order = (-len(rule.path.rstrip("/")), not rule.exact, rank_ingress(ingress), position)
                 rules_by_host[key].append(replace(rule, order=order))
     for host, rules in (rules_by_host | denied_hosts).items():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -19,6 +20,7 @@ from orchestrator.network.gateway_api.matching import (
     build_route_entries,
     grpc_match_to_http,
 )
+from orchestrator.network.gateway_api.routes import AttachedRoutes, ValidatedGateway, read_route
 from orchestrator.network.gateway_api.servers import build_service_and_slices, service_name
 from orchestrator.network.gateway_api.status import build_gateway_status, build_route_status
 
@@ -359,3 +361,48 @@ def test_the_status_of_a_route_keeps_the_entry_of_an_installed_controller():
     shared["status"] = build_route_status(shared, [RouteAttachment({"name": "front"}, (), None)], None, NOW)
     assert [parent["parentRef"]["name"] for parent in shared["status"]["parents"]] == ["other", "front"]
     assert build_route_status(shared, [], None, NOW) == {"parents": [other]}
+
+
+@pytest.mark.parametrize("on_backend", [False, True])
+def test_the_requests_of_a_rule_with_an_unsupported_filter_reach_no_other_route(on_backend):
+    front, info, attached = gateway(listener()), cluster_info(), AttachedRoutes()
+    validated = ValidatedGateway(SimpleNamespace(object=front), validate_listeners(front, info))
+    protected = rule_to("web", path={"value": "/admin"})
+    (protected["backendRefs"][0] if on_backend else protected)["filters"] = [{"type": "ExternalAuth"}]
+    for name, rule in (("open", rule_to("web")), ("admin", protected)):
+        http_route = route(rule, name=name)
+        http_route["spec"]["parentRefs"] = [{"name": "front"}]
+        attached.replace_route(name, read_route(http_route, lambda key: validated, info, NOW)[0])
+
+    def is_denied(path):
+        table = attached.build_port_tables("apps/front", validated.listeners)[80]
+        return table.find(RequestAttributes("a.test", path, "GET", {}, {})).rule.is_denied
+
+    assert [is_denied(path) for path in ("/admin/users", "//admin", "/a/../admin", "/shop")] == [
+        True,
+        True,
+        True,
+        False,
+    ]
+    assert attached.count_routes("apps/front", validated.listeners) == {"http": 1}
+    attached.replace_route("admin", ())
+    assert not is_denied("/admin")
+
+
+VALIDATION = {"caCertificateRefs": [{"kind": "ConfigMap", "name": "ca"}]}
+
+
+@pytest.mark.parametrize(
+    ("frontend", "own", "is_served"),
+    [
+        ({"default": {"validation": VALIDATION}}, {}, False),
+        ({"default": {}, "perPort": [{"port": 443, "tls": {"validation": VALIDATION}}]}, {}, False),
+        ({}, {"frontendValidation": VALIDATION}, False),
+        ({"default": {"validation": VALIDATION}, "perPort": [{"port": 443, "tls": {}}]}, {}, True),
+        ({"default": {"validation": VALIDATION | {"mode": "AllowInsecureFallback"}}}, {}, True),
+    ],
+)
+def test_a_listener_that_requires_client_certificates_is_not_served(frontend, own, is_served):
+    secure = listener("https", 443, "HTTPS", tls={"certificateRefs": [{"name": "good"}]} | own)
+    listeners = validate_listeners(gateway(listener(), secure, tls={"frontend": frontend}), cluster_info())
+    assert [entry.is_served for entry in listeners] == [True, is_served]

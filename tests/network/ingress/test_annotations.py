@@ -23,7 +23,7 @@ from orchestrator.health import list_lasting_failures
 from orchestrator.network.ingress import listener
 from orchestrator.network.ingress.certificates import make_server_context
 from orchestrator.network.ingress.router import IngressRouter
-from orchestrator.network.ingress.table import CandidateRules
+from orchestrator.network.ingress.table import CandidateRules, build_table
 from orchestrator.pki.certificates import make_ca
 from tests.apiserver.harness import ApiServerHarness
 from tests.http.certificates import make_certificate_and_key
@@ -171,7 +171,10 @@ async def test_cors_allows_only_the_listed_origins(origins, allowed):
 @pytest.mark.parametrize(
     ("class_name", "annotations", "path", "codes"),
     [
-        ("podium", PASSWORD, "/admin", (200, 200)),
+        ("podium", PASSWORD, "/admin", (403, 200)),
+        ("podium", {"allowlist-source-range": "10.0.0.0/8"}, "/admin", (403, 200)),
+        ("podium", {"haproxy.com/allow-list": "10.0.0.0/8"}, "/admin", (403, 200)),
+        ("podium", {"ingress.pomerium.io/allowed_users": "[ann]"}, "/admin", (403, 200)),
         ("nginx", PASSWORD, "/admin", (403, 200)),
         ("nginx", {"whitelist-source-range": "10.0.0.0/8"}, "/admin", (403, 200)),
         ("nginx", {"auth-tls-secret": "default/ca"}, "/admin", (403, 403)),
@@ -179,17 +182,32 @@ async def test_cors_allows_only_the_listed_origins(origins, allowed):
         ("traefik", {"traefik.ingress.kubernetes.io/router.middlewares": "login@file"}, "/admin", (403, 200)),
     ],
 )
-async def test_missing_access_control_is_a_problem_and_denies_under_other_classes(class_name, annotations, path, codes):
+async def test_missing_access_control_is_a_problem_and_denies(class_name, annotations, path, codes):
     async with serve(build_ingress("admin", annotations, path, class_name), build_ingress("web", {})) as router:
         for target in ("/admin", "//admin", "/a/../admin/", "/%61dmin", "/admin.php"):
             assert (await router.ask(target))[0] == codes[0]
         assert (await router.ask("/open"))[0] == codes[1]
         [problem] = router.list_problems()
-        assert problem.endswith("answers 403" if codes[0] == 403 else "serves everybody")
+        assert problem.endswith("answers 403")
         assert ("Warning", "IgnoredAnnotations") in [event[:2] for event in router.events]
         await router.client.patch(INGRESSES, "admin", "default", {"metadata": {"annotations": None}})
         await wait_until(lambda: not router.list_problems())
         assert (await router.ask("/admin"))[0] == 200
+
+
+@pytest.mark.parametrize("class_name", [None, "podium", "own"])
+def test_the_rules_and_the_default_backend_are_denied_under_every_class(class_name):
+    backend = {"service": {"name": "web", "port": {"number": 80}}}
+    table = build_table([build_ingress("admin", PASSWORD, class_name=class_name, defaultBackend=backend)])
+    assert all(table.select_rules(host, "/").find_match().rule.options.is_denied for host in ("a.test", "b.test"))
+
+
+async def test_a_canary_opens_no_path_while_its_host_has_access_control():
+    async with serve(build_ingress("main", PASSWORD), build_ingress("next", {"canary": "true"}, "/api")) as router:
+        assert (await router.ask("/api"))[0] == 403
+        await router.client.delete(INGRESSES, "main", "default")
+        await wait_until(lambda: not router.list_problems())
+        assert (await router.ask("/api"))[0] == 200
 
 
 async def test_annotations_that_restrict_nobody_do_not_deny():
