@@ -5,6 +5,7 @@ import pytest
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.embedding.faults import CrashAfterWrite, Lag
 from orchestrator.embedding.verbs import get_runtime
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 JOB_LABEL = {"batch.kubernetes.io/job-name": "migrate"}
 FAILING = {"name": "main", "image": "app", "command": ["sh", "-c"], "args": ["exit 1"]}
@@ -49,7 +50,8 @@ async def test_only_the_requests_that_no_rule_describes_are_named(cluster):
     runtime = get_runtime(cluster).node_factory.simulation.runtimes["node-1"]
     [pod] = runtime.pods_nowait()
     for command in (["false"], ["tar", "-xf", "-"]):
-        await runtime.open_exec(pod.containers[0].id, command, tty=False, stdin=False)
+        with pytest.raises(RuntimeFailure):
+            await runtime.open_exec(pod.containers[0].id, command, tty=False, stdin=False)
     await runtime.exec(pod.containers[0].id, ["hook"], 1)
     with pytest.raises(ConnectionRefusedError):
         runtime.open_port(pod.uid, 80)

@@ -13,6 +13,7 @@ backup:
 
 behaviours:
   - {image: "web:*", readyAfterSeconds: 5, logLines: [listening]}
+  - {image: "db:*", commands: [{command: "psql *", exitCode: 0, output: ready}]}
   - {label: app, value: migration, runSeconds: 10, exitCode: 3}
 
 dns:

@@ -68,7 +68,7 @@ class SimulatedProber:
         if not self._runtime.passes_probe(container_id, readiness=readiness, path=path):
             return ProbeResult(False, "the simulated container says no", has_response=True)
         if probe.exec is not None and (commands := self._runtime.find_commands(container_id)) is not None:
-            code, output = commands(list(probe.exec.command))
+            code, output = commands(list(probe.exec.command)) or (0, "")
             return ProbeResult(code == 0, output if code else "")
         return ProbeResult(True, until=self._runtime.healthy_until(container_id, readiness=readiness))
 

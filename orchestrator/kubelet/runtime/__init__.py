@@ -4,7 +4,8 @@ In reading order: ``runtime`` (the interface), ``errors``, and the implementatio
 ``tests/kubelet/runtime_conformance.py``:
 
 - ``simulated`` (no real programs) with ``simulated_world``, ``behaviour``, ``stage``, ``simulated_log``,
-  ``simulated_responses`` and ``simulated_usage``; ``notices`` records what it has invented, and ``slow`` adds latency
+  ``simulated_commands``, ``simulated_responses`` and ``simulated_usage``; ``notices`` records what it has invented,
+  and ``slow`` adds latency
 - ``process/`` (processes of this machine) with ``images/`` (built-in programs)
 - ``docker/`` (a Docker engine), ``cri/`` (containerd and CRI-O)
 

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from functools import cached_property
 from http import HTTPStatus
+from itertools import filterfalse
 from math import inf
 from numbers import Real
 from typing import Any
@@ -19,14 +20,13 @@ import msgspec
 
 from orchestrator.apimachinery.bounded_cache import BoundedDict
 from orchestrator.kubelet.runtime.runtime import ContainerRole
+from orchestrator.kubelet.runtime.simulated_commands import MAX_EXIT_CODE, CommandAnswer, Commands, CommandTable
 from orchestrator.kubelet.runtime.stage import Stage
 
 Curve = Callable[[float, float], float]
-Commands = Callable[[list[str]], tuple[int, str]]
 Play = Callable[[Stage], Awaitable[int | None]]
 
 JOB_LABEL = "batch.kubernetes.io/job-name"
-MAX_EXIT_CODE = 255
 MAX_PORT = 65535
 TERMINATED_EXIT_CODE = 143
 """The exit code of a program that SIGTERM has ended."""
@@ -84,7 +84,7 @@ class Behaviour(msgspec.Struct, frozen=True):
     http: dict[str, tuple[int, str]] = {}
     """HTTP status and body by path, for probes, port-forward and the proxy. Other paths return 404."""
     commands: Commands | None = None
-    """Returns exit code and output of an exec or an exec probe. None: every command succeeds without output."""
+    """Returns the exit code and output of a command. If it is or returns None, an exec fails; probes and hooks pass."""
     play: Play | None = None
     """A coroutine function that simulates the container. Its return value is the exit code; an exception is a crash."""
     error_lines: tuple[str, ...] = ()
@@ -258,7 +258,7 @@ MAX_REMEMBERED = 1024
 
 
 class _RuleDocument(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
-    """A rule in a configuration file: the fields of ``Rule`` and those of ``Behaviour`` that are no functions."""
+    """A rule in a configuration file: the fields of ``Rule``, and those of ``Behaviour`` that data can describe."""
 
     image: str = "*"
     label: str = ""
@@ -279,6 +279,7 @@ class _RuleDocument(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
     log_lines: tuple[str, ...] = ()
     timed_lines: tuple[tuple[float, str], ...] = ()
     http: dict[str, tuple[int, str]] = {}
+    commands: tuple[CommandAnswer, ...] = ()
     error_lines: tuple[str, ...] = ()
     termination_message: str = ""
     ports: tuple[int, ...] | None = None
@@ -288,7 +289,13 @@ def read_rule(document: dict[str, Any]) -> Rule:
     """The rule that a document such as ``{"image": "slow:*", "startSeconds": 2}`` describes. Raises ``ValueError``."""
     fields = msgspec.structs.asdict(msgspec.convert(document, _RuleDocument))
     image, label, value = fields.pop("image"), fields.pop("label"), fields.pop("value")
+    fields["commands"] = CommandTable(fields["commands"]) if fields["commands"] else None
     return Rule(Behaviour(**fields), image, label, value)
+
+
+def _only_adds_commands(rule: Rule) -> bool:
+    """Such a rule hides no other rule, so that "every command succeeds" does not keep all Jobs running."""
+    return isinstance(rule.behaviour.commands, CommandTable) and list_named_fields(rule.behaviour) == {"commands"}
 
 
 class Behaviours:
@@ -306,7 +313,8 @@ class Behaviours:
         on_use: Callable[[Rule], None] = lambda rule: None,
     ) -> None:
         self.on_match, self.on_use = on_match, on_use
-        self._rules = (*rules, *DEFAULT_RULES, Rule(default))
+        self._command_rules = tuple(filter(_only_adds_commands, rules))
+        self._rules = (*filterfalse(_only_adds_commands, rules), *DEFAULT_RULES, Rule(default))
         self.image_patterns = tuple(rule.image for rule in rules if rule.image != "*")
         self._labels = frozenset(rule.label for rule in self._rules if rule.label)
         self._cache: BoundedDict[str | tuple[str, ...], Rule] = BoundedDict(MAX_REMEMBERED)
@@ -327,6 +335,10 @@ class Behaviours:
         if rule is None:
             rule = self._cache.put(key, next(rule for rule in self._rules if rule.matches(image, labels)))
         return rule
+
+    def list_command_rules(self, image: str, labels: dict[str, str]) -> list[Rule]:
+        """The matching rules that add commands to those of the container's behaviour."""
+        return [rule for rule in self._command_rules if rule.matches(image, labels)]
 
     def depends_on_labels(self, image: str) -> bool:
         """Whether the labels of a pod decide which rule applies to the image."""

@@ -23,7 +23,6 @@ from orchestrator.kubelet.runtime.behaviour import (
     DEFAULT,
     JOB_LABEL,
     Behaviour,
-    Commands,
     Rule,
     choose_stop_exit_code,
     compute_run_seconds,
@@ -54,6 +53,7 @@ from orchestrator.kubelet.runtime.runtime import (
     SandboxConfig,
     Session,
 )
+from orchestrator.kubelet.runtime.simulated_commands import Commands, explain_missing_answer
 from orchestrator.kubelet.runtime.simulated_log import AttachedSession, SimulatedLog
 from orchestrator.kubelet.runtime.simulated_responses import (
     FinishedSession,
@@ -147,10 +147,15 @@ class SimulatedRuntime:
         for pod in self._pods.values():
             for container in pod.containers:
                 if container.state is not RunState.EXITED:
+                    self._report_command_rules(container)
                     for rules in (self._world.behaviours, self._world.behaviours.after_pull):
                         self._report_match(
                             rules.find_rule(container.image, self._labels.get(pod.uid, {})), container.id
                         )
+
+    def _report_command_rules(self, container: RuntimeContainer) -> None:
+        for rule in self._world.behaviours.list_command_rules(container.image, self._labels.get(container.pod_uid, {})):
+            self._world.behaviours.on_use(rule)
 
     def _report_match(self, rule: Rule, container_id: str) -> None:
         if stages_failure(rule.behaviour, self._world.memory_limits.get(container_id, inf)):
@@ -291,6 +296,7 @@ class SimulatedRuntime:
             self._world.memory_limits[container_id] = config.memory_bytes
         if behaviour is not DEFAULT:
             self._report_match(rule, container_id)
+        self._report_command_rules(container)
         if behaviour.play is not None:
             arguments = (*config.command, *config.args)
             stage = Stage(self._clock, f"{pod.namespace}/{pod.name}", config.name, config.image, arguments)
@@ -451,26 +457,30 @@ class SimulatedRuntime:
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
         if container_id in self._plays:
             await asyncio.sleep(0)  # A postStart hook must find the commands that the coroutine sets at its start.
-        commands = self._get_commands(container_id)
-        code, output = (0, "") if commands is None else commands(command)
+        code, output = _find_answer(self._list_commands(container_id), command) or (0, "")
         return ExecResult(code, output.encode())
 
     def find_commands(self, container_id: str) -> Commands | None:
         """What answers an exec in the container. None if nothing does, or if the container is gone."""
-        return None if self._find_container(container_id) is None else self._get_commands(container_id)
+        sources = [] if self._find_container(container_id) is None else self._list_commands(container_id)
+        return partial(_find_answer, sources) if sources else None
 
-    def _get_commands(self, container_id: str) -> Commands | None:
+    def _list_commands(self, container_id: str) -> list[Commands]:
         container, stage = self._require_container(container_id), self._stages.get(container_id)
-        return stage.commands if stage is not None else self._behaviour_for(container).commands
+        rules = self._world.behaviours.list_command_rules(container.image, self._labels.get(container.pod_uid, {}))
+        sources = (stage or self._behaviour_for(container), *(rule.behaviour for rule in rules))
+        return [source.commands for source in sources if source.commands is not None]
 
     async def open_exec(self, container_id: str, command: list[str], *, tty: bool, stdin: bool) -> Session:
-        commands = self._get_commands(container_id)
-        if commands is not None:
-            return FinishedSession(*commands(command))
+        """Unlike the ``exec`` of a hook, this raises ``RuntimeFailure`` unless a behaviour describes the command."""
+        if (answer := _find_answer(self._list_commands(container_id), command)) is not None:
+            return FinishedSession(*answer)
         action = "the copy" if command[:1] == ["tar"] else "the exec"
-        pod = self._pods[self._require_container(container_id).pod_uid]
+        container = self._require_container(container_id)
+        pod = self._pods[container.pod_uid]
+        # The notice remains for a test that expects the command to fail, and so passes for the wrong reason.
         self._world.record.add(Cause.REQUEST, f"{action} `{shlex.join(command)}` in pod {pod.namespace}/{pod.name}")
-        return FinishedSession(0, "")
+        raise RuntimeFailure("ExecFailed", explain_missing_answer(container.image, command))
 
     def record_session(self, description: str) -> None:
         self._world.record.add_session(description)
@@ -617,6 +627,10 @@ class SimulatedRuntime:
         pod = self._pods[container.pod_uid]
         containers = tuple(container if existing.id == container.id else existing for existing in pod.containers)
         self._pods[pod.uid] = replace(pod, containers=containers)
+
+
+def _find_answer(sources: Sequence[Commands], command: list[str]) -> tuple[int, str] | None:
+    return next(filter(None, (commands(command) for commands in sources)), None)
 
 
 def _select_listener(ports: ContainerPorts, port: int) -> str | None:

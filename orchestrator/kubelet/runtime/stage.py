@@ -32,7 +32,7 @@ class Stage:
         self.http: dict[str, tuple[int, str]] = {}
         self.ports: list[int] | None = None
         """The TCP ports on which the container listens. None: any."""
-        self.commands: Callable[[list[str]], tuple[int, str]] | None = None
+        self.commands: Callable[[list[str]], tuple[int, str] | None] | None = None
         self.termination_message = ""
         self.stopping = asyncio.Event()
         self.output = SimulatedLog()
