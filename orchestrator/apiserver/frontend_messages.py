@@ -67,13 +67,15 @@ class PastVersion(msgspec.Struct, frozen=True, array_like=True):
 class History(msgspec.Struct, frozen=True, array_like=True):
     """An object's ``versions``, the oldest first; or ``status``, the error response.
 
-    Older versions may exist before the revision ``next``; 0 means that there are none.
+    Older versions may exist before the revision ``next``; 0 means that there are none. ``withheld`` says why the values
+    of a Secret are masked, if they are.
     """
 
     versions: list[PastVersion] = []
     exists: bool = False
     status: dict[str, Any] | None = None
     next: int = 0
+    withheld: str = ""
 
 
 class ReadHistory(Ask[History], wire_name="orchestrator.apiserver.door_messages.ReadHistory"):

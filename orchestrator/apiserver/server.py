@@ -453,7 +453,7 @@ class ApiServer(Actor):
     def _get_past_storage(self, call: Call) -> StoreClient:
         """The store as it was at the revision of the option ``at``, as far as the caller may see it."""
         visibility = HistoryVisibility(self._storage, self._recorder, self._authorizer, call.identity)
-        return VisiblePastStoreClient(self._recorder or self._store, visibility, call)
+        return VisiblePastStoreClient(self._recorder or self._store, self._storage, visibility, call)
 
     def _new_uid(self) -> str:
         return new_uid(self.context.random)

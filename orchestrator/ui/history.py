@@ -41,7 +41,8 @@ async def serve_history(exchange: Exchange) -> web.Response:
     if history.status is not None:
         raise errors.from_status(history.status)
     versions = [encode_version(version) for version in history.versions]
-    return json_response({"exists": history.exists, "versions": versions, "next": history.next})
+    page = {"exists": history.exists, "versions": versions, "next": history.next}
+    return json_response(page | {"withheld": history.withheld} if history.withheld else page)
 
 
 async def serve_timeline(exchange: Exchange) -> web.Response:

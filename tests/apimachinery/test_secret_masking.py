@@ -1,7 +1,8 @@
 """Differences name the keys of a Secret and hide the values."""
 
 from orchestrator.apimachinery.differences import describe_differences
-from orchestrator.apimachinery.display.secret_masking import LAST_APPLIED, mask_secret_versions
+from orchestrator.apimachinery.display.secret_masking import mask_secret_versions
+from orchestrator.apimachinery.managed_fields.apply import LAST_APPLIED
 
 
 def make_secret(**fields):

@@ -27,6 +27,7 @@ def shop(served_cluster):
             build_cluster_role("named", ["get"], names=["web"]),
             build_cluster_role("nodes", ["list"], ["nodes"]),
             *(build_binding(role, "shop", user=role) for role in ("admin", "view", "list", "named")),
+            build_binding("cluster-admin", "shop", user="keeper"),
             *(build_binding(role, user="auditor") for role in ("view", "nodes")),
         ]
     )
@@ -40,7 +41,10 @@ def shop(served_cluster):
     ("user", "command", "code", "text"),
     [
         ("admin", "fork -- true", 1, "you may not list all nodes, pods"),
-        ("admin", "undelete secret/web --dry-run", 0, "created again"),
+        ("admin", "undelete secret/web --dry-run", 1, "need the permission to get secrets/history"),
+        ("admin", "history secret/web --show-secrets", 1, "need the permission to get secrets/history"),
+        ("admin", "history secret/web", 0, "was deleted since"),
+        ("keeper", "undelete secret/web --dry-run", 0, "created again"),
         ("admin", "auth can-i get namespace/shop", 0, "yes"),
         ("admin", "auth can-i get namespace/default", 1, "no"),
         ("admin", "top nodes", 1, "forbidden"),

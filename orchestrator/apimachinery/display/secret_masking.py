@@ -9,7 +9,6 @@ from typing import Any
 Object = dict[str, Any]
 MASK = "***"
 """Not valid base64, so the API server refuses a masked Secret instead of overwriting the values."""
-LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 def mask_secret(obj: Object) -> Object:
@@ -36,6 +35,21 @@ def mask_secret_versions(versions_by_label: Mapping[str, Object]) -> list[Object
     return list(copies.values())
 
 
+def mask_secret_history(versions_by_label: Mapping[str, Object]) -> None:
+    """Mask consecutive versions of a Secret in place. Each mask has the label of the version that set the value.
+
+    Only neighbours are compared, so nobody can test a guess at an older value by writing it into the Secret.
+    """
+    previous: dict[tuple[str, str], tuple[Any, str]] = {}
+    for label, secret in versions_by_label.items():
+        current = {}
+        for field, values, key in _iter_secret_entries(secret):
+            value, mask = previous.get((field, key), (None, ""))
+            current[field, key] = values[key], mask if mask and value == values[key] else f"{MASK} ({label})"
+            values[key] = current[field, key][1]
+        previous = current
+
+
 def _iter_secret_entries(secret: Object) -> Iterator[tuple[str, Object, str]]:
     """The name of the map, the map and the key of each value to hide."""
     for field in ("data", "stringData"):
@@ -43,6 +57,6 @@ def _iter_secret_entries(secret: Object) -> Iterator[tuple[str, Object, str]]:
             yield from ((field, secret[field], key) for key in secret[field])
     annotations = secret.get("metadata", {}).get("annotations") or {}
     for key, text in annotations.items():
-        # Tools other than kubectl keep their JSON copy of the manifest under other keys.
-        if key == LAST_APPLIED or text.lstrip().startswith("{"):
+        # Tools other than kubectl keep their copy of the manifest under other keys, as JSON or compressed.
+        if "applied" in key or text.lstrip().startswith("{"):
             yield "annotations", annotations, key

@@ -11,6 +11,7 @@ from actors import Ref, Refused
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.display.secret_masking import mask_secret_history
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of_target
 from orchestrator.apiserver.frontend_messages import History, PastVersion, ReadHistory
@@ -50,6 +51,7 @@ async def read_history(
     """Read the earlier versions of an object.
 
     This requires the current permission to ``get`` the object. For a deleted object, access is checked by name.
+    The values of a Secret are masked unless the caller may get ``secrets/history``.
     """
     target = request.target
     attributes = attributes_of_target(Verb.GET, target)
@@ -75,7 +77,10 @@ async def read_history(
     versions: list[PastVersion] = []
     async for changes in iter_slices(collector.versions[::-1], _measure_version):
         versions += (_build_past_version(resource, change) for change in changes)
-    return History(versions, exists, next=versions[0].revision if collector.is_full else before)
+    withheld = await visibility.explain_hidden_values(attributes, versions[0].revision) if versions else ""
+    if withheld:
+        mask_secret_history({f"revision {version.revision}": version.object for version in versions})
+    return History(versions, exists, next=versions[0].revision if collector.is_full else before, withheld=withheld)
 
 
 class VersionCollector:

@@ -17,7 +17,7 @@ from orchestrator.apiserver.frontend_messages import FoundRevision
 from orchestrator.apiserver.reads.visibility import HistoryVisibility, fits_scope
 from orchestrator.apiserver.storage import STORE_SECONDS, StoreClient
 from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindHistoryPoint, HistoryPoint, RecorderRequest
-from orchestrator.store.protocol import GetReply, HistoryRead, Range, RangeReply, StoreRequest
+from orchestrator.store.protocol import GetReply, HistoryRead, Range, RangeReply, StoreRequest, Value
 
 EXPECTED = "expected a revision, a time such as 2026-12-20T14:05:00Z, or how long ago, such as 10m"
 MAX_DIGITS = 18
@@ -65,8 +65,11 @@ class VisiblePastStoreClient(PastStoreClient):
     Each read is checked, because a ``resourceVersion`` or a continue token can name another revision than ``at``.
     """
 
-    def __init__(self, source: Ref[HistoryRead], visibility: HistoryVisibility, call: Call) -> None:
+    def __init__(
+        self, source: Ref[HistoryRead], present: StoreClient, visibility: HistoryVisibility, call: Call
+    ) -> None:
         super().__init__(source, call.options.at)
+        self._present = present
         self._visibility = visibility
         self._call = call
 
@@ -74,6 +77,7 @@ class VisiblePastStoreClient(PastStoreClient):
         await self._require_visible(revision or self._revision)
         reply, resource = await super().get(keys, revision), self._call.resource
         values = [value if value and fits_scope(resource, value.key) else None for value in reply.values]
+        await self._require_readable([value for value in values if value], revision or self._revision)
         return replace(reply, values=values)
 
     async def _read_range(self, request: Range) -> RangeReply:
@@ -81,6 +85,7 @@ class VisiblePastStoreClient(PastStoreClient):
         while True:
             reply = await super()._read_range(request)
             values = [value for value in reply.values if fits_scope(self._call.resource, value.key)]
+            await self._require_readable(values, request.revision)
             if len(values) == len(reply.values):
                 return reply
             if values or not reply.more:
@@ -90,6 +95,15 @@ class VisiblePastStoreClient(PastStoreClient):
     async def _require_visible(self, revision: int) -> None:
         if revision < await self._visibility.find_first_revision(attributes_of(self._call.request)):
             raise self._call.forbidden(BEFORE_NAMESPACE)
+
+    async def _require_readable(self, values: Sequence[Value], revision: int) -> None:
+        """Refuse former values of Secrets. With masks instead, comparisons and copies would be wrong."""
+        reason = await self._visibility.explain_hidden_values(attributes_of(self._call.request), revision)
+        if reason and values:
+            current_values = (await self._present.get([value.key for value in values])).values
+            for value, current in zip(values, current_values, strict=True):
+                if current is None or current.parts != value.parts:
+                    raise self._call.forbidden(reason)
 
 
 async def await_recorder_reply(reply: Awaitable[R]) -> R:

@@ -2,6 +2,8 @@
 
 A permission in a namespace was granted for the present namespace. An earlier namespace of the same name may have
 belonged to somebody else, so its history needs the permission in the whole cluster.
+
+A Secret is changed or deleted so that its value is gone. Former values therefore need ``get`` on ``secrets/history``.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.keys import object_key, split_key
 from orchestrator.apiserver.storage import STORE_SECONDS, StoreClient
-from orchestrator.client.protocol import Identity
+from orchestrator.client.protocol import Identity, Verb
 from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, RecorderRequest
 from orchestrator.store.protocol import CommittedChange, Get, GetKeyChanges, Value
 
@@ -23,6 +25,8 @@ NEVER = 2**63
 """A revision after all real revisions."""
 MAX_NAMESPACE_VERSIONS = 200
 """The most versions of a Namespace that one request examines. The history before these versions is hidden."""
+SECRETS = ("", "secrets")
+"""The group and the resource whose former values need a permission of their own."""
 
 
 class HistoryVisibility:
@@ -47,6 +51,18 @@ class HistoryVisibility:
         if namespace not in self._namespace_starts:
             self._namespace_starts[namespace] = await self._find_namespace_start(namespace)
         return self._namespace_starts[namespace]
+
+    async def explain_hidden_values(self, attributes: RequestAttributes, revision: int) -> str:
+        """Why an authorized read may not see former values from ``revision`` on; "" if it may."""
+        if (attributes.group, attributes.resource) != SECRETS:
+            return ""
+        needed = replace(attributes, verb=Verb.GET, subresource="history", fields=())
+        if await self._authorizer.prefetch_and_decide(self._identity, needed) is not None:
+            if revision >= await self.find_first_revision(needed):
+                return ""
+            needed = replace(needed, namespace="")
+        denial = self._authorizer.format_denial(self._identity, needed)
+        return f"the values of old and deleted Secrets need the permission to get secrets/history: {denial}"
 
     async def _find_namespace_start(self, name: str) -> int:
         reply = await self._storage.get([object_key("", "namespaces", "", name)])

@@ -48,7 +48,9 @@ def run(options: argparse.Namespace) -> int:
                 end="",
             )
             return 0
-        document = fetch_history(session, resource, name, options.limit, status=options.status)
+        document = fetch_history(
+            session, resource, name, options.limit, status=options.status, needs_values=options.show_secrets
+        )
         versions = document["versions"]
         if options.output:
             print(json.dumps(document if options.show_secrets else mask_history(document), indent=2))
@@ -65,9 +67,18 @@ def run(options: argparse.Namespace) -> int:
 
 
 def fetch_history(
-    session: CommandSession, resource: DiscoveredResource, name: str, limit: int, *, status: bool = True
+    session: CommandSession,
+    resource: DiscoveredResource,
+    name: str,
+    limit: int,
+    *,
+    status: bool = True,
+    needs_values: bool = False,
 ) -> Object:
-    """The newest ``limit`` versions, oldest first. ``status=False`` omits versions that changed only the status."""
+    """The newest ``limit`` versions, oldest first. ``status=False`` omits versions that changed only the status.
+
+    With ``needs_values``, a Secret whose values the server has masked raises ``CommandError``.
+    """
     path = resource.build_path(session.resolve_namespace(resource), name)
     versions: list[Object] = []
     before = 0
@@ -80,6 +91,8 @@ def fetch_history(
                 server = session.connection.access.server
                 raise CommandError(f"{server} keeps no history that clients can read: it is not Podium") from error
             raise
+        if needs_values and "withheld" in page:
+            raise CommandError(page["withheld"])
         versions = page["versions"] + versions
         before = page["next"]
         if not before or len(versions) >= limit:

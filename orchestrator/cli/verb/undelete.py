@@ -44,7 +44,7 @@ def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
         resource, name = words.select_one_object(session, options.what)
         title = resource.format_name(name)
-        history = fetch_history(session, resource, name, 1)
+        history = fetch_history(session, resource, name, 1, needs_values=True)
         if history["exists"]:
             raise CommandError(f"{title} exists; `podium history {shlex.quote(title)}` shows what it was")
         if not history["versions"]:

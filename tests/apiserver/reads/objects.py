@@ -10,7 +10,7 @@ ROLE = """
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: {name: reader}
-rules: [{apiGroups: [""], resources: [secrets], verbs: [get, list]}]
+rules: [{apiGroups: [""], resources: [secrets, secrets/history], verbs: [get, list]}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
