@@ -12,6 +12,11 @@ S3_SCHEME = "s3://"
 KEEP_ALL = "all"
 RETENTION_WARNING = "older backups are not deleted"
 """The words by which the schedule recognizes this warning of ``podium backup create``."""
+UNENCRYPTED_REFUSAL = (
+    "the archive would put the cluster's private keys and Secrets into S3 without encryption; encrypt it with "
+    "--encryption-key FILE or the setting backup.encryptionKey, or allow that with --unencrypted or "
+    "backup.unencrypted: true"
+)
 FIELD_TYPES = {
     "schedule": str,
     "keep": int,
@@ -19,6 +24,7 @@ FIELD_TYPES = {
     "volumes": bool,
     "encryptionKey": str,
     "s3Endpoint": str,
+    "unencrypted": bool,
 }
 
 
@@ -33,10 +39,17 @@ class BackupPolicy:
     volumes: bool = False
     encryption_key: Path | None = None
     s3_endpoint: str = ""
+    unencrypted: bool = False
+    """Whether the user means to put the cluster's keys into S3 without encryption."""
+
+    def exposes_keys(self, location: str) -> bool:
+        """Whether the backup of a cluster to ``location`` must be refused with ``UNENCRYPTED_REFUSAL``."""
+        return location.startswith(S3_SCHEME) and self.encryption_key is None and not self.unencrypted
 
     def to_document(self) -> dict[str, Any]:
         values = (self.schedule, self.keep or KEEP_ALL, self.destination, self.volumes, str(self.encryption_key or ""))
-        return {name: value for name, value in zip(FIELD_TYPES, (*values, self.s3_endpoint), strict=True) if value}
+        fields = zip(FIELD_TYPES, (*values, self.s3_endpoint, self.unencrypted), strict=True)
+        return {name: value for name, value in fields if value}
 
 
 def parse_backup_policy(section: dict[str, Any], folder: Path) -> BackupPolicy:
@@ -56,6 +69,7 @@ def parse_backup_policy(section: dict[str, Any], folder: Path) -> BackupPolicy:
         section.get("volumes", False),
         (folder / Path(key_file).expanduser()).absolute() if key_file else None,
         section.get("s3Endpoint", ""),
+        section.get("unencrypted", False),
     )
 
 

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from actors import Actor, Tell
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
-from orchestrator.cluster.backup_policy import RETENTION_WARNING, BackupPolicy
+from orchestrator.cluster.backup_policy import RETENTION_WARNING, UNENCRYPTED_REFUSAL, BackupPolicy
 from orchestrator.controllers.jobs.schedule import CronSchedule
 from orchestrator.daemon.datadir import LAST_BACKUP_FILE, DataDirKind, inspect_data_dir
 from orchestrator.health import BackgroundWork
@@ -68,6 +68,9 @@ class BackupScheduler(Actor):
     async def start(self) -> None:
         self._last_backup = read_last_backup(self._cluster_dir) or self._record_backup(self.context.clock.time())
         self.context.send_every(CHECK_SECONDS, CheckSchedule())
+        has_keys = inspect_data_dir(self._cluster_dir).kind is not DataDirKind.NODE
+        if has_keys and self._policy.exposes_keys(self._policy.destination):  # The first backup may be days away.
+            BACKUP.report_failure(UNENCRYPTED_REFUSAL)
 
     async def receive(self, message: CheckSchedule) -> None:
         clock = self.context.clock
@@ -152,6 +155,8 @@ def build_backup_arguments(policy: BackupPolicy, data_dir: Path) -> list[str]:
         arguments.append("--volumes")
     if policy.encryption_key is not None:
         arguments.append(f"--encryption-key={policy.encryption_key}")
+    if policy.unencrypted:
+        arguments.append("--unencrypted")
     if policy.s3_endpoint:
         arguments.append(f"--s3-endpoint={policy.s3_endpoint}")
     return arguments

@@ -78,6 +78,23 @@ async def test_backups_do_not_overlap(system, tmp_path):
     assert len(backups.runs) == 1
 
 
+@pytest.mark.parametrize(
+    ("section", "option"),
+    [({}, ""), ({"unencrypted": True}, "--unencrypted"), ({"encryptionKey": "/k"}, "--encryption-key=/k")],
+)
+async def test_a_schedule_that_would_expose_the_keys_degrades_at_the_start(system, tmp_path, section, option):
+    config, backups = (
+        ClusterConfig(**settings({"backup": {"schedule": "@daily", "destination": "s3://b"} | section})),
+        Backups(),
+    )
+    policy = settings(document(config))["backup"]
+    await system.spawn(child(lambda: BackupScheduler(policy, tmp_path, backups, backups.run_podium)), name="backups")
+    if option:
+        assert (read_causes(system), build_backup_arguments(policy, tmp_path)[-1]) == ({}, option)
+    else:
+        assert "backup.unencrypted: true" in read_causes(system)["backup"]
+
+
 def test_a_schedule_that_keeps_all_backups_deletes_none(tmp_path):
     config = ClusterConfig(**settings({"backup": {"keep": "all"}}))
     assert build_backup_arguments(config.backup, tmp_path) == ["backup", "create", f"--data-dir={tmp_path}"]

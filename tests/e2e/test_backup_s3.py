@@ -74,4 +74,4 @@ def test_errors_of_the_server_get_one_sentence(endpoint, podium, original, tmp_p
     assert "cannot download s3://" in run_failing("restore", "s3://backups/absent.tar.gz", data_dir=tmp_path / "copy")
     assert "NoSuchBucket" in run_failing("list", "s3://absent")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong")
-    assert "SignatureDoesNotMatch" in run_failing("create", "s3://backups/one.tar.gz")
+    assert "SignatureDoesNotMatch" in run_failing("create", "s3://backups/one.tar.gz", "--unencrypted")

@@ -71,11 +71,21 @@ def test_a_locked_upload_only_bucket_gets_the_backup(uploaded_parts, podium, ori
     create_keys(original)
     content = os.urandom(size)
     (original / "claims/data/file").write_bytes(content)
-    output = podium("backup", "create", "s3://locked/home", "--volumes", "--keep", 2, "--data-dir", original)
+    output = podium(
+        "backup", "create", "s3://locked/home", "--unencrypted", "--volumes", "--keep", 2, "--data-dir", original
+    )
     assert f"{RETENTION_WARNING}: cannot list s3://locked/home/" in output
     assert sorted(uploaded_parts) == part_numbers
     with tarfile.open(fileobj=BytesIO(b"".join(map(uploaded_parts.get, part_numbers)))) as archive:
         assert archive.extractfile("claims/data/file").read() == content
+
+
+def test_keys_reach_a_bucket_only_encrypted(uploaded_parts, podium, original, tmp_path):  # noqa: F811
+    create_keys(original)
+    assert "--unencrypted" in podium("backup", "create", "s3://locked/home", "--data-dir", original, code=1)
+    assert uploaded_parts == {}
+    podium("backup", "create", "s3://locked/home", "--encryption-key", tmp_path / "key", "--data-dir", original)
+    assert uploaded_parts[0].startswith(b"age-encryption.org/")
 
 
 def test_an_archive_that_cannot_be_deleted_is_a_warning_and_older_archives_are_deleted(podium, original):  # noqa: F811
