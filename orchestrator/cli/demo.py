@@ -30,25 +30,39 @@ UrlFormatter = Callable[[int], str]
 
 
 def run_demo(
-    manifest: Path, kubeconfig: Path, *, is_named: bool = False, format_url: UrlFormatter | None = None
+    manifest: Path,
+    kubeconfig: Path,
+    *,
+    is_named: bool = False,
+    format_url: UrlFormatter | None = None,
+    checks_ports: bool = True,
 ) -> None:
     """Print one line with the Deployments and the URLs. Raises ``CommandError`` when something does not get ready.
 
     Only one cluster can have a NodePort at 127.0.0.1, so the URLs of a named cluster have the address of a node.
-    ``format_url`` gives the URL of a NodePort that is published elsewhere.
+    ``format_url`` gives the URL of a NodePort that is published elsewhere. ``checks_ports`` is false if this machine
+    cannot reach them.
     """
     documents = [entry.object for entry in read_manifests([str(manifest)])]
-    print(asyncio.run(_apply_and_wait(manifest, documents, kubeconfig, is_named=is_named, format_url=format_url)))
+    ports = [port for document in documents for port in _list_node_ports(document)] if checks_ports else []
+    print(
+        asyncio.run(_apply_and_wait(manifest, documents, kubeconfig, ports, is_named=is_named, format_url=format_url))
+    )
 
 
 async def _apply_and_wait(
-    manifest: Path, documents: list[Object], kubeconfig: Path, *, is_named: bool, format_url: UrlFormatter | None
+    manifest: Path,
+    documents: list[Object],
+    kubeconfig: Path,
+    ports: list[int],
+    *,
+    is_named: bool,
+    format_url: UrlFormatter | None,
 ) -> str:
     transport = HttpTransport(load_kubeconfig(kubeconfig))
     try:
         client = Client(transport)
         began = time.monotonic()
-        ports = [port for document in documents for port in _list_node_ports(document)]
         is_loopback_free = not is_named and all(is_port_free(LOOPBACK, port) for port in ports)
         for document in documents:
             document.setdefault("metadata", {}).setdefault("namespace", "default")

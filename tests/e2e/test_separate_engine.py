@@ -19,6 +19,7 @@ from tests.support.polling import block_until
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1800)]
 
 WEB = str(ROOT / "examples/web.yaml")
+PUBLIC_UP = f"up --detach --listen {ENGINE_ADDRESS}:6443"
 INGRESS = "create ingress web --class podium --rule /*=web:80"
 CLAIM = """
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: notes},
@@ -46,6 +47,10 @@ class User:
 
     def podium(self, words, *arguments):
         return self.run(*self.command, *words.split(), *arguments)
+
+    def fetch_on_engine(self, port):
+        command = [*self.engine.on_engine, "curl", "-sSf", "-m", "5", f"http://127.0.0.1:{port}/"]
+        return wait_for(lambda: run_command(command, self.environment, 20))
 
     def fetch(self, port):
         return wait_for(lambda: self.run("curl", "-sSf", "-m", "5", f"http://{ENGINE_ADDRESS}:{port}/"))
@@ -82,7 +87,7 @@ def assert_nothing_is_left(user):
 
 
 def test_a_cluster_serves_keeps_its_data_and_leaves_nothing_behind(user):
-    assert f"http://{ENGINE_ADDRESS}:30080 answers" in user.podium("up --detach --demo", WEB)
+    assert f"http://{ENGINE_ADDRESS}:30080 answers" in user.podium(f"{PUBLIC_UP} --demo", WEB)
     (user.home / "claim.yaml").write_text(CLAIM)
     user.podium("apply -f", str(user.home / "claim.yaml"))
     user.podium(INGRESS)
@@ -92,7 +97,7 @@ def test_a_cluster_serves_keeps_its_data_and_leaves_nothing_behind(user):
     assert f"Ingresses at http://{ENGINE_ADDRESS}:80 " in user.podium("status")
     assert user.podium("ui --print").startswith(f"https://{ENGINE_ADDRESS}:6443/")
     assert "0 errors" in user.podium("doctor")
-    assert "up already" in user.podium("up --detach")
+    assert "up already" in user.podium(PUBLIC_UP)
     for command, reason in (
         ("down --keep-containers", "pods run inside"),
         ("backup create", "docker exec podium-default-"),
@@ -105,7 +110,7 @@ def test_a_cluster_serves_keeps_its_data_and_leaves_nothing_behind(user):
     assert user.engine.docker("ps", "--all", "--format={{.Status}}").startswith("Exited (0)")
     assert user.list_clusters()["default"]["status"] == "stopped"
     assert "timestamp=" in user.podium("logs --daemon")
-    user.podium("up --detach")
+    user.podium(PUBLIC_UP)
     assert user.run_in_pod("cat /notes/file") == "kept\n"
     assert user.fetch(80).startswith("Hello from web-")
 
@@ -128,10 +133,12 @@ def test_named_clusters_get_their_own_ports_and_a_new_image_after_a_restart(user
     command = [*user.engine.on_engine, sys.executable, "-c", listener]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other_program:
         other_program.stdout.readline()
-        assert f"http://{ENGINE_ADDRESS}:8080 " in user.podium("up one --detach")
+        assert "http://127.0.0.1:8080 " in user.podium("up one --detach")
     second = user.podium("up two --detach --config", str(user.home / "podium.yaml"))
-    assert f"node ports 30000-30099 at {ENGINE_ADDRESS}:30100-30199" in second
-    assert user.fetch(30180).startswith("Hello from web-")
+    assert "node ports 30000-30099 at 127.0.0.1:30100-30199" in second
+    assert user.fetch_on_engine(30180).startswith("Hello from web-")
+    with pytest.raises(CommandFailed):
+        user.run("curl", "-sSf", "-m", "5", f"http://{ENGINE_ADDRESS}:30180/")
     clusters = user.list_clusters()
     assert [(entry["status"], entry["nodes"], entry["context"]) for entry in clusters.values()] == [
         ("running", 1, "podium-one"),
@@ -147,7 +154,7 @@ def test_named_clusters_get_their_own_ports_and_a_new_image_after_a_restart(user
     user.podium("up two --detach")
     assert user.engine.docker("ps", "--format={{.Image}}") == "podium:next\n"
     assert user.list_clusters()["two"] == clusters["two"]
-    assert user.fetch(30180).startswith("Hello from web-")
+    assert user.fetch_on_engine(30180).startswith("Hello from web-")
 
     user.engine.remove_containers_and_volumes()
     with pytest.raises(CommandFailed, match="no longer has the volume"):
@@ -185,8 +192,7 @@ def test_the_image_runs_with_the_settings_of_the_compose_example(user):
         (user.home / "kubeconfig").write_text(user.engine.docker("exec", "podium", "podium", "kubeconfig"))
         on_engine = [*user.engine.on_engine, *user.command, "apply", "--kubeconfig", str(user.home / "kubeconfig")]
         run_command([*on_engine, "-f", WEB], user.environment, 200)
-        curl = [*user.engine.on_engine, "curl", "-sSf", "-m", "5", "http://127.0.0.1:30080"]
-        assert wait_for(lambda: run_command(curl, user.environment, 20)).startswith("Hello from web-")
+        assert user.fetch_on_engine(30080).startswith("Hello from web-")
         user.engine.docker("stop", "--time=90", "podium")
         assert user.engine.docker("wait", "podium") == "0\n"
     finally:

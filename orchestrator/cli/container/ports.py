@@ -10,6 +10,7 @@ from typing import NamedTuple
 import msgspec
 
 from orchestrator.apimachinery.addresses import format_url_host
+from orchestrator.cli.container.engine import LOOPBACK
 from orchestrator.cli.errors import CommandError
 
 API_PORT, HTTP_PORT, HTTPS_PORT = 6443, 80, 443
@@ -32,6 +33,8 @@ class PublishedPorts(msgspec.Struct, frozen=True, rename="camel"):
     node_port_count: int
     node_port_offset: int
     """The difference between a published port and the Service's ``nodePort``."""
+    is_private: bool = False
+    """Whether only the API is at ``bind_address``, and Ingresses and node ports are at the loopback address."""
 
     @property
     def api_url(self) -> str:
@@ -45,16 +48,20 @@ class PublishedPorts(msgspec.Struct, frozen=True, rename="camel"):
         return f"http://{format_url_host(self.host)}:{node_port + self.node_port_offset}"
 
     def format_publish_options(self) -> list[str]:
-        pairs = [f"{self.api}:{API_PORT}", f"{self.http}:{HTTP_PORT}", f"{self.https}:{HTTPS_PORT}"]
+        address = format_url_host(self.bind_address)
+        pairs = [f"{self.http}:{HTTP_PORT}", f"{self.https}:{HTTPS_PORT}"]
         pairs.append(f"{self._format_node_ports(self.node_port_offset)}:{self._format_node_ports(0)}")
-        return [f"--publish={format_url_host(self.bind_address)}:{pair}" for pair in pairs]
+        workloads = (f"--publish={LOOPBACK if self.is_private else address}:{pair}" for pair in pairs)
+        return [f"--publish={address}:{self.api}:{API_PORT}", *workloads]
 
     def describe(self) -> str:
-        host = format_url_host(self.host)
-        return (
+        host = LOOPBACK if self.is_private else format_url_host(self.host)
+        text = (
             f"Ingresses at http://{host}:{self.http} and https://{host}:{self.https} · "
             f"node ports {self._format_node_ports(0)} at {host}:{self._format_node_ports(self.node_port_offset)}"
         )
+        remedy = f"--listen {format_url_host(self.host)}:{self.api} publishes them to its network"
+        return f"{text} · only on the engine's machine; {remedy}" if self.is_private else text
 
     def _format_node_ports(self, offset: int) -> str:
         return f"{self.first_node_port + offset}-{self.first_node_port + offset + self.node_port_count - 1}"
@@ -68,6 +75,7 @@ class PortRequest(NamedTuple):
     api: int
     node_ports: range
     is_named: bool
+    is_private: bool = False
 
 
 def choose_ports(request: PortRequest, previous: PublishedPorts | None, taken: Set[int]) -> PublishedPorts:
@@ -91,7 +99,9 @@ def choose_ports(request: PortRequest, previous: PublishedPorts | None, taken: S
     api = request.api or take_block(chain([api, 0 if request.is_named else API_PORT], range(16443, PORT_LIMIT)))
     http = take_block(chain([http, HTTP_PORT], range(8080, PORT_LIMIT)))
     https = take_block(chain([https, HTTPS_PORT], range(8443, PORT_LIMIT)))
-    return PublishedPorts(request.host, request.bind_address, api, http, https, first, count, offset)
+    return PublishedPorts(
+        request.host, request.bind_address, api, http, https, first, count, offset, request.is_private
+    )
 
 
 def find_refused_port(message: str, ports: PublishedPorts) -> int:

@@ -26,7 +26,7 @@ from orchestrator.cli.container.daemon import RUNNING, DaemonContainer, find_pri
 from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.container.engine import LOOPBACK, Engine, EngineError
 from orchestrator.cli.container.image import DaemonImage, is_built_image
-from orchestrator.cli.container.ports import PortRequest, choose_ports, find_refused_port
+from orchestrator.cli.container.ports import API_PORT, PortRequest, choose_ports, find_refused_port
 from orchestrator.cli.container.record import ContainerRecord, save_record
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
@@ -72,8 +72,8 @@ def start_in_container(options: argparse.Namespace, config: ClusterConfig) -> in
     if options.demo:
         from orchestrator.cli.demo import run_demo
 
-        kubeconfig = datadir.find_admin_kubeconfig(config.data_dir)
-        run_demo(options.demo, kubeconfig, format_url=container.record.ports.format_node_port_url)
+        kubeconfig, ports = datadir.find_admin_kubeconfig(config.data_dir), container.record.ports
+        run_demo(options.demo, kubeconfig, format_url=ports.format_node_port_url, checks_ports=not ports.is_private)
     status, down = (format_podium_command(command, config.data_dir) for command in ("status", "down"))
     print(f"next: {kubectl_command} · {status} · {down}")
     return 0
@@ -148,14 +148,18 @@ def _find_existing_container(data_dir: Path) -> DaemonContainer | None:
 
 
 def _build_port_request(options: argparse.Namespace, config: ClusterConfig, engine_host: str) -> PortRequest:
-    """Publish at the address in ``listen``, or else where this machine reaches the engine."""
+    """Publish at the address in ``listen``. Without it, only the API is published, where we reach the engine."""
     assert config.listen is not None
-    all_addresses = "::" if ":" in engine_host else "0.0.0.0"
-    host, bind_address, port = engine_host, LOOPBACK if engine_host == LOOPBACK else all_addresses, 0
-    if options.listen or (options.config and "listen" in read_yaml_mapping("config", options.config)):
-        address, port = config.listen
-        host, bind_address = engine_host if address in ("0.0.0.0", "::") else address, resolve_host(address) or address
-    return PortRequest(host, bind_address, port, settings.find_node_ports(config), is_named=bool(config.name))
+    has_listen = options.listen or (options.config and "listen" in read_yaml_mapping("config", options.config))
+    address, port = config.listen if has_listen else (engine_host, 0)
+    return PortRequest(
+        engine_host if address in ("0.0.0.0", "::") else address,
+        resolve_host(address) or address,
+        port,
+        settings.find_node_ports(config),
+        is_named=bool(config.name),
+        is_private=not has_listen and engine_host != LOOPBACK,
+    )
 
 
 def _compute_digest(request: PortRequest, archive: bytes) -> str:
@@ -209,8 +213,13 @@ def _try_start(container: DaemonContainer, archive: bytes) -> int:
     try:
         container.engine.run("start", container.name)
     except EngineError as error:
+        if "assign requested address" in error.reason:
+            raise CommandError(
+                f"podium up: the engine's machine does not have the address {container.record.ports.bind_address}; "
+                f"name one of its addresses with --listen, or all of them with --listen 0.0.0.0:{API_PORT}"
+            ) from error
         refused_port = find_refused_port(error.reason, container.record.ports)
-        if not refused_port or "assign requested address" in error.reason:
+        if not refused_port:
             raise
         container.remove()
         return refused_port

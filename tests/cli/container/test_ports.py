@@ -1,9 +1,14 @@
 """The ports at which a daemon in a container is published."""
 
+import argparse
+
+import msgspec
 import pytest
 
-from orchestrator.cli.container.ports import PortRequest, choose_ports, find_refused_port
+from orchestrator.cli.container.ports import PortRequest, PublishedPorts, choose_ports, find_refused_port
+from orchestrator.cli.container.start import _build_port_request
 from orchestrator.cli.errors import CommandError
+from orchestrator.cluster.config import ClusterConfig
 
 REQUEST = PortRequest("127.0.0.1", "127.0.0.1", 0, range(30000, 30100), is_named=False)
 FIRST = choose_ports(REQUEST, None, set())
@@ -13,6 +18,32 @@ def test_the_first_cluster_gets_the_usual_ports():
     assert FIRST.format_publish_options() == [
         f"--publish=127.0.0.1:{pair}" for pair in ("6443:6443", "80:80", "443:443", "30000-30099:30000-30099")
     ]
+
+
+@pytest.mark.parametrize(
+    ("engine", "listen", "api", "workloads"),
+    [
+        ("127.0.0.1", None, "127.0.0.1", "127.0.0.1"),
+        ("192.0.2.1", None, "192.0.2.1", "127.0.0.1"),
+        ("2001:db8::1", None, "[2001:db8::1]", "127.0.0.1"),
+        ("192.0.2.1", "192.0.2.7", "192.0.2.7", "192.0.2.7"),
+        ("192.0.2.1", "0.0.0.0", "0.0.0.0", "0.0.0.0"),
+    ],
+)
+def test_an_engine_publishes_workloads_to_its_network_only_with_listen(engine, listen, api, workloads):
+    config = ClusterConfig(listen=(listen or "127.0.0.1", 6443))
+    request = _build_port_request(argparse.Namespace(listen=listen, config=None), config, engine)
+    ports = choose_ports(request, None, set())
+    addresses = [option.removeprefix("--publish=").rsplit(":", 2)[0] for option in ports.format_publish_options()]
+    assert addresses == [api, *3 * [workloads]]
+    assert f"Ingresses at http://{workloads.replace('0.0.0.0', engine)}:80 " in ports.describe()
+    assert ("--listen" in ports.describe()) == (api != workloads)
+
+
+def test_the_ports_that_0_7_recorded_are_described_as_they_were_published():
+    stored = b"""{"host":"192.0.2.1","bindAddress":"0.0.0.0","api":6443,"http":80,"https":443,"firstNodePort":30000,
+        "nodePortCount":100,"nodePortOffset":0}"""
+    assert msgspec.json.decode(stored, type=PublishedPorts).describe().endswith("at 192.0.2.1:30000-30099")
 
 
 def test_a_second_cluster_avoids_the_first_and_keeps_its_ports_after_the_first_is_gone():
