@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
@@ -74,8 +74,8 @@ class ServerConfig:
     """The settings of an API server. Changing a setting needs a new server; only the files of authentication,
     authorization and static admission are reloaded."""
 
-    kind_mounts: Mapping[str, Sequence[str]] = field(default_factory=dict, kw_only=True)
-    """In a cluster of ``podium kind``, the paths of each node's ``extraMounts``."""
+    warns_of_host_network: bool = field(default=False, kw_only=True)
+    """Set in a cluster of ``podium kind`` that has several nodes."""
     cluster_cidr: str = field(default="", kw_only=True)
     """The setting ``clusterCIDR``, which joining machines need for their routes."""
     service_cidr: str = "10.96.0.0/16"

@@ -44,7 +44,7 @@ from orchestrator.cluster.network.builder import NetworkBuilder, get_advertise_a
 from orchestrator.cluster.network.dual_stack import get_machine_ipv6_pool
 from orchestrator.cluster.network.machine import ClusterNetwork, MachineLayout
 from orchestrator.cluster.nodes.factory import NodeFactory
-from orchestrator.cluster.nodes.node_settings import list_kind_mounts
+from orchestrator.cluster.nodes.node_settings import is_kind_cluster
 from orchestrator.cluster.placement import (
     CONTROLLERS_BY_PART,
     KUBELET_PREFIX,
@@ -137,7 +137,7 @@ class ComponentFactory:
         self.server_config = ServerConfig(
             enforces_quota_spec=not config.delays,
             service_cidr=config.service_cidr,
-            kind_mounts=list_kind_mounts(config),
+            warns_of_host_network=is_kind_cluster(config) and len(list_node_names(config)) > 1,
             cluster_cidr=config.cluster_cidr,
             cluster_domain=config.cluster_domain,
             advertise_address=get_advertise_address(config),

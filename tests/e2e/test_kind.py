@@ -12,6 +12,7 @@ import yaml
 
 from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.ordinary import ordinary_user
+from tests.e2e.releases import extract_release
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")]
 ROOT = Path(__file__).parents[2]
@@ -156,3 +157,42 @@ def test_podium_test_has_system_pods_with_real_containers(tmp_path, newest_kubec
     wait = "kubectl -n kube-system wait deployment/coredns --for=condition=Available --timeout=5m"
     output = run_script(f"podium test --runtime docker --system-pods -- {wait}", tmp_path, newest_kubectl)
     assert output == "deployment.apps/coredns condition met\n"
+
+
+RUN_WITH_HOST_PATH = f"""
+run() {{
+    kubectl run $1 --image {IMAGE} --override-type strategic --overrides '{{"spec": {{
+        "terminationGracePeriodSeconds": 0,
+        "containers": [{{"name": "'$1'", "volumeMounts": [{{"name": "node", "mountPath": "/node"}}]}}],
+        "volumes": [{{"name": "node", "hostPath": {{"path": "'$PWD/$2'"}}}}]}}}}' -- sleep 1000 >&2
+    kubectl wait --for=condition=Ready pod/$1 --timeout=5m >&2
+}}
+"""
+
+
+@pytest.mark.nightly
+def test_the_files_of_a_node_outlive_a_restart_but_not_the_cluster(newest_kubectl):
+    script = """
+    mkdir data; echo machine > data/file; kind create cluster
+    run writer data; kubectl exec writer -- sh -c 'rm -rf /node/*; mkdir -m 700 /node/db; echo node > /node/db/file'
+    podium down kind-kind --grace-period 0 >&2; podium up --detach kind-kind >&2
+    run reader data; kubectl exec reader -- cat /node/db/file
+    kind delete cluster; cat data/file; ls -A .podium/clusters
+    """
+    with ordinary_user(docker=True) as user:
+        assert run_script(RUN_WITH_HOST_PATH + script, user.home, newest_kubectl, user) == "node\nmachine\n"
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("option", ["--keep-containers", "--grace-period 0"])
+def test_a_cluster_of_0_7_keeps_the_files_of_its_pods(tmp_path, tmp_path_factory, newest_kubectl, option):
+    release = extract_release("1f2faf91", tmp_path_factory.mktemp("release"))
+    script = f"""
+    mkdir data; PYTHONPATH={release} podium kind create cluster
+    run old data; kubectl exec old -- sh -c 'echo kept > /node/file'; cat data/file
+    podium down kind-kind {option} >&2; podium up --detach kind-kind >&2
+    until kubectl exec old -- cat /node/file; do sleep 1; done
+    kubectl delete pod old >&2; run successor data; kubectl exec successor -- cat /node/file
+    run other new; test ! -e new
+    """
+    assert run_script(RUN_WITH_HOST_PATH + script, tmp_path, newest_kubectl) == 3 * "kept\n"

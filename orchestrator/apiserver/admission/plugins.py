@@ -160,11 +160,10 @@ def build_builtin_plugins(
         # The caches of repeatable plugins hold no write that changes one of these kinds.
         stand_ins = partial(warn_of_stand_in, mirror)
         always.append(Plugin("StandInWarnings", stand_ins, may_change_stand_in, repeatable=True, thread_safe=True))
-    if config.kind_mounts:
+    if config.warns_of_host_network:
         from orchestrator.apiserver.admission.shared_machine import may_reach_machine, warn_of_sharing
 
-        sharing = partial(warn_of_sharing, config.kind_mounts)
-        always.append(Plugin("SharingWarnings", sharing, may_reach_machine, repeatable=True, thread_safe=True))
+        always.append(Plugin("SharingWarnings", warn_of_sharing, may_reach_machine, repeatable=True, thread_safe=True))
     return (*(plugin for plugin in plugins if plugin.name in config.admission), *always)
 
 

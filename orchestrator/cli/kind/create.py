@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from orchestrator.cli.kind.plan import ClusterPlan
 
 SHARING_NOTE = (
-    "the nodes share this machine's files, ports and images; "
+    "the nodes share this machine's ports and images; "
     "for separate nodes, build the node image with `podium node-image` and use the real kind"
 )
 

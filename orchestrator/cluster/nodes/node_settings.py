@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.owner_labels import KIND_NAME_FILE
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.settings import DEFAULT_SETTINGS, NodeSettings
@@ -34,11 +33,6 @@ def open_static_manifests(config: NodeConfig) -> ManifestReader | None:
     return ManifestReader(Path(config.settings.static_pod_path), config.name, find_api_reference)
 
 
-def list_kind_mounts(config: ClusterConfig) -> dict[str, list[str]]:
-    """The paths of each node's ``extraMounts``; empty unless ``podium kind`` has created the cluster."""
-    if config.data_dir is None or not (config.data_dir / KIND_NAME_FILE).exists():
-        return {}
-    return {
-        name: [mapping.node_path for mapping in load_node_settings(config, name).host_paths]
-        for name in list_node_names(config)
-    }
+def is_kind_cluster(config: ClusterConfig) -> bool:
+    """Whether ``podium kind`` has created the cluster."""
+    return config.data_dir is not None and (config.data_dir / KIND_NAME_FILE).exists()

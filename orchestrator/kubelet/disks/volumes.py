@@ -25,6 +25,7 @@ from orchestrator.kubelet.volumes.access import VolumeAccess
 from orchestrator.kubelet.volumes.expansion import GrowFileSystem, VolumeExpander
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
 from orchestrator.kubelet.volumes.mount_timeout import run_with_timeout
+from orchestrator.kubelet.volumes.node_files import NodeFiles
 from orchestrator.kubelet.volumes.ownership import apply_fs_group, has_fs_group
 
 PLUGIN = "kubernetes.io~local-volume"
@@ -54,7 +55,14 @@ class LocalDisk(NamedTuple):
 
 
 class LocalDisks:
-    def __init__(self, root: KubeletRoot, expander: VolumeExpander, host_paths: Sequence[PathMapping] = ()) -> None:
+    def __init__(
+        self,
+        root: KubeletRoot,
+        expander: VolumeExpander,
+        host_paths: Sequence[PathMapping] = (),
+        node_files: NodeFiles | None = None,
+    ) -> None:
+        self._node_files = node_files
         self._root = root
         self._expander = expander
         self._host_paths = host_paths
@@ -69,6 +77,10 @@ class LocalDisks:
             device := await run_with_timeout(path, lambda: _find_device(path))
         ):
             return None
+        if (files := self._node_files) is not None and path != await asyncio.to_thread(
+            files.locate_persistent_volume, source["path"], volume["metadata"]
+        ):
+            return None  # The machine has a link to a device at this path, but the node does not.
         mapping = find_mapping(self._host_paths, source["path"])
         options = (*(spec.get("mountOptions") or ()), *(["ro"] if read_only or (mapping and mapping.read_only) else ()))
         size = str(spec["capacity"]["storage"])

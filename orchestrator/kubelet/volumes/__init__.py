@@ -10,5 +10,6 @@ In reading order:
 - ``memory`` and ``limits`` (``emptyDir``), ``secret`` (Secrets and tokens in memory), ``image``, ``claimed``
   (PersistentVolumes), ``mount_options``, ``local`` (the directories of the built-in provisioner's volumes)
 - ``desired_state`` (the volumes that containers use), ``expansion`` (larger claims)
-- ``mounts`` (CSI, NFS and disks), ``nfs``, ``mount_timeout``, ``mapped_paths`` (the setting ``hostPaths``)
+- ``mounts`` (CSI, NFS and disks), ``nfs``, ``mount_timeout``, ``mapped_paths`` (the setting ``hostPaths``),
+  ``node_files`` (the paths of a node of ``podium kind``)
 """

@@ -24,6 +24,7 @@ from orchestrator.kubelet.volumes.host_path import CREATED_TYPES, HostPathProvid
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
 from orchestrator.kubelet.volumes.mount_options import asks_for_read_only
+from orchestrator.kubelet.volumes.node_files import NodeFiles
 from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group, has_fs_group, keep_root_mismatched
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
@@ -58,8 +59,10 @@ class ClaimedVolumes:
         path_provider: HostPathProvider,
         engine: OwnerSetter | None = None,
         host_paths: Sequence[PathMapping] = (),
+        node_files: NodeFiles | None = None,
     ) -> None:
         self._host_paths = host_paths
+        self._node_files = node_files
         self._sources = sources
         self._local = local
         self._path_provider = path_provider
@@ -130,30 +133,43 @@ class ClaimedVolumes:
         if has_provisioned_directory(annotations, source):
             directory = await self._locate_local_volume(volume_name, source)
             return VolumeLocation(directory, managed=True, provisioned=True, options=options)
-        managed = "local" in source and not self._is_mapped_read_only(path)
-        machine_path = Path(map_node_path(self._host_paths, path))
-        if block or "hostPath" not in source:
-            return VolumeLocation(machine_path, managed, block=block, options=options)
-        kind = source["hostPath"].get("type") or ""
         try:
+            machine_path = await self._map_path(path, persistent_volume.get("metadata", {}))
+            managed = "local" in source and not await self.is_path_read_only(path)
+            if block or "hostPath" not in source:
+                return VolumeLocation(machine_path, managed, block=block, options=options)
+            kind = source["hostPath"].get("type") or ""
             machine_path = await self._path_provider.provide(pod, machine_path, kind)
         except OSError as error:
             raise RuntimeFailure("FailedMount", str(error)) from error
         return VolumeLocation(machine_path, managed, created=kind in CREATED_TYPES, options=options)
 
+    async def _map_path(self, path: str, metadata: Object) -> Path:
+        if self._node_files is None:
+            return Path(map_node_path(self._host_paths, path))
+        return await asyncio.to_thread(self._node_files.locate_persistent_volume, path, metadata)
+
     async def is_read_only(self, pod: Pod, volume: Object) -> bool:
         """Whether its ``mountOptions`` or the setting ``hostPaths`` forbid writes to the path of a claimed volume."""
         if asks_for_read_only(self.mount_options.get(pod.uid, {}).get(volume["name"], ())):
             return True
-        if not self._host_paths:
+        if not self._host_paths and self._node_files is None:
             return False
         name = await self._sources.get_bound_volume_name(pod, volume)
-        source = (await self._sources.get_persistent_volume(name) or {}).get("spec", {})
-        return self._is_mapped_read_only(get_volume_path(source))
+        persistent_volume = await self._sources.get_persistent_volume(name) or {}
+        source, annotations = (
+            persistent_volume.get("spec", {}),
+            persistent_volume.get("metadata", {}).get("annotations"),
+        )
+        if has_provisioned_directory(annotations or {}, source):
+            return False
+        return await self.is_path_read_only(get_volume_path(source))
 
-    def _is_mapped_read_only(self, path: str) -> bool:
-        mapping = find_mapping(self._host_paths, path)
-        return mapping is not None and mapping.read_only
+    async def is_path_read_only(self, path: str) -> bool:
+        """Whether the node forbids writes to one of its paths."""
+        if (mapping := find_mapping(self._host_paths, path)) is not None:
+            return mapping.read_only
+        return self._node_files is not None and await asyncio.to_thread(self._node_files.is_read_only, path)
 
     async def _locate_local_volume(self, name: str, spec: Object) -> Path:
         """The directory of a volume of the built-in provisioner. Raises ``RuntimeFailure`` if another machine holds the

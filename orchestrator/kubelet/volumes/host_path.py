@@ -58,12 +58,12 @@ class Substitutes:
             return path
         substitute = self._locate(path)
         is_marked = any(
-            self._locate_marker(entry).exists() and not _is_missing(self._locate(entry))
+            self._locate_marker(entry).exists() and not is_missing(self._locate(entry))
             for entry in (path, *path.parents)
         )
-        if _is_missing(substitute):
-            return substitute if is_marked and _is_missing(path) else path
-        return substitute if _is_missing(path) or (is_marked and kind in CREATED_TYPES) else path
+        if is_missing(substitute):
+            return substitute if is_marked and is_missing(path) else path
+        return substitute if is_missing(path) or (is_marked and kind in CREATED_TYPES) else path
 
     def mark(self, path: Path) -> Path:
         """Record that ``path`` has a substitute, and return the place of the substitute."""
@@ -125,7 +125,7 @@ class HostPathProvider:
                 await self._create(pod, target, is_file=is_file)
                 needs_substitute = target != path
             except PermissionError:
-                if self._substitutes is None or not await asyncio.to_thread(_is_missing, path):
+                if self._substitutes is None or not await asyncio.to_thread(is_missing, path):
                     raise
                 needs_substitute = True
             if needs_substitute and self._substitutes is not None:
@@ -154,7 +154,7 @@ class HostPathProvider:
             return await asyncio.to_thread(resolve_sub_path, volume, relative_path)
         except RuntimeFailure as failure:
             is_denied = isinstance(failure.__cause__, PermissionError)
-            if not (self._engine and is_denied and await asyncio.to_thread(_is_missing, volume / relative_path)):
+            if not (self._engine and is_denied and await asyncio.to_thread(is_missing, volume / relative_path)):
                 raise
         mode = stat.S_IMODE((await asyncio.to_thread(volume.stat)).st_mode)
         await self._engine.create_path(volume, volume / relative_path, mode, is_file=False)
@@ -163,7 +163,7 @@ class HostPathProvider:
     def _report_substitute(self, pod: Pod, path: Path, target: Path) -> None:
         if target == path or self._recorder is None:
             return
-        if _is_missing(path):
+        if is_missing(path):
             severity, reason = NORMAL, "HostPathSubstituted"
             message = f"This user may not create the hostPath {path}, so the pod uses {target}"
         else:
@@ -182,7 +182,7 @@ class HostPathProvider:
         self._messages.pop(pod_uid, None)
 
 
-def _is_missing(path: Path) -> bool:
+def is_missing(path: Path) -> bool:
     """False if this user cannot tell."""
     try:
         path.lstat()

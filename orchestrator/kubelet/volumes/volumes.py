@@ -38,6 +38,7 @@ from orchestrator.kubelet.volumes.memory import (
 )
 from orchestrator.kubelet.volumes.metrics import LOCAL_PLUGIN, VolumeMetrics
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
+from orchestrator.kubelet.volumes.node_files import NodeFiles, find_access
 from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group
 from orchestrator.kubelet.volumes.payload import build_volume_payload
 from orchestrator.kubelet.volumes.removal import VOLUME_REMOVAL, RemoveDirectory, remove_directory
@@ -71,12 +72,14 @@ class PodVolumes:
         logs: LogPublisher | None = None,
         host_paths: Sequence[PathMapping] = (),
         path_provider: HostPathProvider | None = None,
+        node_files: NodeFiles | None = None,
     ) -> None:
         """Manage the volumes below ``root``.
 
         ``plugins`` is the node's directory that replaces the fixed hostPath of device plugins. Without ``mounts`` there
         are no volumes of CSI drivers and NFS servers. ``shares_memory`` tells whether the runtime sees the daemon's
         volumes in memory; otherwise Secrets are written to the disk. ``logs`` provides the hostPath ``/var/log``.
+        Without ``node_files``, the other paths of the node are those of the machine.
         """
         self.logs = logs
         self._images = images
@@ -89,12 +92,23 @@ class PodVolumes:
         self._sources = sources
         self.local = local
         self.path_provider = path_provider or HostPathProvider()
-        self._claimed = ClaimedVolumes(sources, local, self.path_provider, engine, host_paths)
+        self._claimed = ClaimedVolumes(sources, local, self.path_provider, engine, host_paths, node_files)
+        self._node_files = node_files
         self._host_paths = host_paths
         self._engine = engine
         self._engine_files = EngineOwnedFiles()
         self._shares_memory = shares_memory
         self._metrics = VolumeMetrics()
+
+    async def keep_earlier_host_paths(self, obj: Object) -> None:
+        """Let a pod from before its node had own files keep those of the machine. Raises ``RuntimeFailure``."""
+        spec, created = obj["spec"], obj.get("metadata", {}).get("creationTimestamp")
+        for volume in spec.get("volumes") or ():
+            if self._node_files is not None and "hostPath" in volume and find_access(spec, volume["name"]):
+                try:
+                    await asyncio.to_thread(self._node_files.keep_earlier_path, volume["hostPath"]["path"], created)
+                except OSError as failure:
+                    raise build_mount_error(volume["name"], failure) from failure
 
     async def prepare(
         self,
@@ -118,6 +132,8 @@ class PodVolumes:
                     await self._prepare_secret_memory(self._volume_path(pod.uid, volume["name"]), placement)
                 if "image" in volume and self._images is not None and logins is not None:
                     await self._images.prepare(self._volume_path(pod.uid, volume["name"]), volume["image"], logins)
+                elif "hostPath" in volume:
+                    await self._prepare_host_path(pod, spec, volume)
                 else:
                     plugin = await self._prepare_volume(pod, volume, placement, volume_access)
             except (RuntimeFailure, OSError) as failure:
@@ -150,8 +166,6 @@ class PodVolumes:
                 await self._engine_files.write(self._engine, pod.uid, folder, payload, volume_access.group)
             else:
                 await asyncio.to_thread(write_atomically, folder, payload, volume_access.group)
-        elif "hostPath" in volume:
-            await self._prepare_host_path(pod, volume)
         elif self.mounts is not None and (plugin := await self.mounts.prepare(pod, volume, volume_access)):
             return plugin
         elif "persistentVolumeClaim" in volume or "ephemeral" in volume:
@@ -192,15 +206,15 @@ class PodVolumes:
         size_bytes = min(size_bytes or placement.memory_bytes, placement.memory_bytes)
         await asyncio.to_thread(resize_memory_volume, self._volume_path(pod_uid, name), size_bytes)
 
-    async def _prepare_host_path(self, pod: Pod, volume: Object) -> None:
-        path, mounts = self._resolve_host_path(volume), self.mounts
+    async def _prepare_host_path(self, pod: Pod, spec: Object, volume: Object) -> None:
+        path, mounts = await self._locate_host_path(spec, volume), self.mounts
         if mounts is not None and mounts.root.real_path(volume["hostPath"]["path"]) is not None:
             await asyncio.to_thread(mounts.root.prepare)
             if mounts.csi is not None:
                 mounts.csi.drivers.open()
         if self.logs is not None and is_pod_log_path(Path(volume["hostPath"]["path"])):
             await self.logs.add_reader(pod)
-        await self.path_provider.prepare(pod, Path(path), volume["hostPath"].get("type") or "")
+        await self.path_provider.prepare(pod, path, volume["hostPath"].get("type") or "")
 
     def pod_folder(self, uid: str) -> Path:
         """The directory of a pod's files, which ``remove_pod_volumes`` removes."""
@@ -213,7 +227,7 @@ class PodVolumes:
             raise RuntimeFailure("CreateContainerConfigError", f'volume "{name}" is not defined by the pod')
         if "hostPath" in volume:
             kind = volume["hostPath"].get("type") or ""
-            return await self.path_provider.find_path(pod, Path(self._resolve_host_path(volume)), kind)
+            return await self.path_provider.find_path(pod, await self._locate_host_path(spec, volume), kind)
         if self.mounts is not None and (path := await self.mounts.find_mount_point(pod, spec, volume)) is not None:
             return path
         if "persistentVolumeClaim" in volume or "ephemeral" in volume:
@@ -225,8 +239,7 @@ class PodVolumes:
         if any((volume.get(source) or {}).get("readOnly") for source in ("persistentVolumeClaim", "csi", "nfs")):
             return True
         if "hostPath" in volume:
-            mapping = find_mapping(self._host_paths, volume["hostPath"]["path"])
-            return mapping is not None and mapping.read_only
+            return await self._claimed.is_path_read_only(volume["hostPath"]["path"])
         if not ("persistentVolumeClaim" in volume or "ephemeral" in volume):
             return False
         return await self._claimed.is_read_only(pod, volume)
@@ -251,6 +264,15 @@ class PodVolumes:
         if self.mounts is not None and (usage := await self.mounts.measure_usage(pod, volume)) is not None:
             return usage
         return await asyncio.to_thread(disk_usage, await self.find_path(pod, spec, volume["name"]))
+
+    async def _locate_host_path(self, spec: Object, volume: Object) -> Path:
+        path, resolved = volume["hostPath"]["path"], self._resolve_host_path(volume)
+        if self._node_files is None:
+            return Path(resolved)
+        try:
+            return await asyncio.to_thread(self._node_files.locate, path, resolved, find_access(spec, volume["name"]))
+        except OSError as error:
+            raise RuntimeFailure("FailedMount", str(error)) from error
 
     def _resolve_host_path(self, volume: Object) -> str:
         """The real path of a hostPath volume. The paths of plugins, CSI and logs map to this node's directories."""

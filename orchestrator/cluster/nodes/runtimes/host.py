@@ -24,7 +24,7 @@ from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.network.monitor import NETWORK_CHECK, NetworkMonitor, remove_pod_route
 from orchestrator.cluster.network.node_openings import remove_openings
 from orchestrator.cluster.network.service_range import uses_network_container
-from orchestrator.cluster.nodes.node_settings import open_static_manifests
+from orchestrator.cluster.nodes.node_settings import is_kind_cluster, open_static_manifests
 from orchestrator.cluster.nodes.pod_isolation import MemorySharing
 from orchestrator.cluster.nodes.runtimes.services import KubeletFactory, KubeletServices
 from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods_of_nodes
@@ -54,6 +54,7 @@ from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
 from orchestrator.kubelet.volumes.image import ImageVolumes
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY, LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
+from orchestrator.kubelet.volumes.node_files import NodeFiles
 from orchestrator.kubelet.volumes.ownership import OwnerSetter
 from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
 from orchestrator.kubelet.volumes.sources import VolumeSources
@@ -200,7 +201,13 @@ class HostNodeFactory(ABC):
             raise ConfigError("runtime", "real containers need a data directory")
         # Volumes have the modes that their pods ask for, so this directory is what keeps the machine's users out.
         folder = data_dir / "nodes" / config.name
+        upgraded_at = int(self._clock.time()) if folder.exists() else 0
         create_private_directory(folder)
+        is_in_group = data_dir.name == f"member-{self.config.member}"
+        substitutes = Substitutes((data_dir.parent if is_in_group else data_dir).absolute() / HOST_PATHS_DIRECTORY)
+        mappings, node_files = config.settings.host_paths, None
+        if is_kind_cluster(self.config):
+            node_files = NodeFiles(folder.absolute(), mappings, substitutes, upgraded_at)
         node, client = self._create_runtime(config, folder), Client(MeasuredTransport(client.transport))
         archive = ContainerArchive(folder / "volumes")
         self.runtimes.append((node.runtime, archive))
@@ -211,7 +218,7 @@ class HostNodeFactory(ABC):
         if plugins is not None:
             claims = ClaimManager(client, config.name, self._clock, folder)
             csi = CsiVolumes(client, config.name, root, sources, self._clock, folder / "csi.json", claims.drivers)
-        disks = LocalDisks(root, VolumeExpander(client, sources, self._clock), config.settings.host_paths)
+        disks = LocalDisks(root, VolumeExpander(client, sources, self._clock), mappings, node_files)
         local = LocalVolumeDirectories(
             data_dir.absolute() / CLAIMS_DIRECTORY,
             list_node_names(self.config),
@@ -220,8 +227,6 @@ class HostNodeFactory(ABC):
         )
         provider = create_image_provider(node.runtime, node.images)
         assert isinstance(node.runtime, LogFileRuntime | LogStreamRuntime)
-        is_in_group = data_dir.name == f"member-{self.config.member}"
-        machine_dir = data_dir.parent if is_in_group else data_dir
         volumes = PodVolumes(
             folder / "volumes",
             sources,
@@ -231,9 +236,10 @@ class HostNodeFactory(ABC):
             VolumeMounter(root, sources, csi, disks),
             node.runtime if isinstance(node.runtime, OwnerSetter) else None,
             local=local,
-            host_paths=config.settings.host_paths,
+            host_paths=mappings,
+            node_files=node_files,
             path_provider=HostPathProvider(
-                Substitutes(machine_dir.absolute() / HOST_PATHS_DIRECTORY) if self.substitutes_paths else None,
+                substitutes if self.substitutes_paths else None,
                 node.runtime if isinstance(node.runtime, PathCreator) else None,
                 services.recorder,
             ),
