@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import socket
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property, partial
 from importlib import import_module
@@ -59,6 +58,7 @@ from orchestrator.health import list_lasting_failures
 from orchestrator.kubelet.node.objects import KUBELET_PORT
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.runtime import Sandbox
 from orchestrator.pki.inspection import CertificateSpec
 from orchestrator.pki.keyring import CLUSTER_CA, create_entry
 from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
@@ -73,7 +73,8 @@ if TYPE_CHECKING:
 MEASURE_SECONDS = 15.0
 """How long a request for resource usage waits for the stats of all nodes."""
 REPORT_SECONDS = 15.0
-ISOLATE_SECONDS = 5.0
+ISOLATE_SECONDS = 15.0
+"""How long a container waits for the rules of its policies, before the kubelet reports that and asks again."""
 VOLUME_SECONDS = 60.0
 """How long the provisioner waits for a node, which may have to delete a large directory."""
 INGRESS_USER = "system:serviceaccount:kube-system:ingress-controller"
@@ -307,19 +308,19 @@ class ComponentFactory:
             recorder=self.get_recorder("kubelets"),
         )
 
-    async def _wait_for_pod_isolation(self, pod: Pod, addresses: tuple[str, ...]) -> None:
-        """Wait until the NetworkPolicy rules cover a pod, or raise ``RuntimeFailure``.
-
-        After a timeout the pod starts anyway.
-        """
+    async def _wait_for_pod_isolation(self, pod: Pod, sandbox: Sandbox) -> None:
+        """Wait until the NetworkPolicy rules cover a pod, or raise ``RuntimeFailure``."""
         if pod.spec.host_network:
             return
-        meta = pod.metadata
-        message = IsolatePod(meta.namespace, meta.name, meta.labels or {}, addresses, pod.uid)
+        meta, addresses = pod.metadata, sandbox.addresses
+        message = IsolatePod(meta.namespace, meta.name, meta.labels or {}, addresses, pod.uid, sandbox.hardware_address)
         enforcer: Ref[IsolatePod] = self.system.ref("network/policies", self._home)
-        with suppress(ActorError):
-            if error := await enforcer.ask(message, ISOLATE_SECONDS):
-                raise RuntimeFailure("CreateContainerError", f"the NetworkPolicies cannot be applied: {error}")
+        try:
+            error = await enforcer.ask(message, ISOLATE_SECONDS)
+        except ActorError:
+            error = "the update of the rules has not finished"
+        if error:
+            raise RuntimeFailure("CreateContainerError", f"the NetworkPolicies cannot be applied: {error}")
 
     def _create_scheduler_factory(self) -> ActorFactory:
         client = self.client_for(build_component_identity("system:kube-scheduler"))

@@ -2,6 +2,7 @@
 
 These rules come before the main routing table, which the engine has made::
 
+    fwmark MARK lookup router               # ``pod_guard`` marks the packets that would bypass the router.
     to GATEWAY dport NODE_PORTS lookup router
     to GATEWAY lookup main                  # Probes do not depend on the router.
     to PODS lookup router
@@ -10,7 +11,8 @@ These rules come before the main routing table, which the engine has made::
     lookup router
 
 A pod with NET_ADMIN may add rules that come before these, as VPN sidecars do. Its replies would then bypass the router,
-which has to undo the translation of a Service. So such a pod also gets a ``Safeguard``.
+which has to undo the translation of a Service. So such a pod also gets a ``Safeguard``. Its packets are not
+marked, because its own rules may depend on marks.
 
 With a rootless engine, nodes and load balancers have loopback addresses. A NAT table in the pod translates these
 *aliases* to addresses of the router.
@@ -25,23 +27,19 @@ from enum import StrEnum
 from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple
 
-from orchestrator.machine_network import netlink
-from orchestrator.machine_network.netlink import LOCAL_TABLE, MAIN_TABLE, NLA_F_NESTED, pack_attribute, pack_message
+from orchestrator.machine_network import netlink, pod_guard
+from orchestrator.machine_network import nftables_messages as nft
+from orchestrator.machine_network.netlink import LOCAL_TABLE, MAIN_TABLE, pack_attribute, pack_message
+from orchestrator.machine_network.nftables_messages import CREATE, DIFFERS, EQUALS, REGISTER, REQUEST
 
 ROUTER_TABLE, FIRST_PRIORITY = 194, 32700
 RTM_NEWROUTE, RTM_DELROUTE, RTM_NEWRULE, RTN_THROW, FR_ACT_TO_TBL = 24, 25, 32, 9, 1
-FRA_PRIORITY, FRA_SUPPRESS_PREFIXLEN, FRA_SPORT_RANGE, FRA_DPORT_RANGE = 6, 14, 23, 24
-REQUEST, CREATE, REPLACE = 0x1, 0x401, 0x501
-"""NLM_F_REQUEST, with NLM_F_CREATE, and with NLM_F_REPLACE too."""
-BATCH_BEGIN, BATCH_END, NFTABLES = 16, 17, 10
-NFT_NEWTABLE, NFT_DELTABLE, NFT_NEWCHAIN, NFT_NEWRULE = (NFTABLES << 8 | number for number in (0, 2, 3, 6))
-NF_INET_LOCAL_OUT, DNAT_PRIORITY = 3, -100
-NFPROTO_NETDEV, NF_NETDEV_EGRESS, ETH_P_IP = 5, 1, b"\x08\x00"
-TABLE, INTERFACE = "podium", "eth0"
-REGISTER, LINK_HEADER, NETWORK_HEADER, EQUALS, DIFFERS = 1, 0, 1, 0, 1
-DESTINATION_OFFSET, ADDRESS_BYTES = 16, 4
+FRA_PRIORITY, FRA_FWMARK, FRA_SUPPRESS_PREFIXLEN, FRA_SPORT_RANGE, FRA_DPORT_RANGE = 6, 10, 14, 23, 24
+REPLACE = 0x501
+"""NLM_F_REQUEST, NLM_F_CREATE and NLM_F_REPLACE."""
+DNAT_PRIORITY = -100
+LOAD_DESTINATION = nft.pack_expression("payload", REGISTER, nft.NETWORK_HEADER, 16, 4)
 MAC_PREFIX = b"\x02\x70"
-"""The router's hardware address is this prefix and its IP address, as ``network.router.program`` sets it."""
 EVERYWHERE, USUAL_LOOPBACK = IPv4Network("0.0.0.0/0"), IPv4Network("127.0.0.0/23")
 
 
@@ -66,6 +64,11 @@ class RouterAddresses(NamedTuple):
     @property
     def gateway(self) -> IPv4Address:
         return self.pods[1]
+
+    @property
+    def router_hardware(self) -> bytes:
+        """The router's hardware address, as ``network.router.program`` sets it."""
+        return MAC_PREFIX + self.services[1].packed
 
     def list_aliases(self) -> Iterator[tuple[IPv4Network, IPv4Network]]:
         """Pairs of loopback addresses and the router's addresses that stand for them."""
@@ -103,10 +106,17 @@ def build_route_messages(
         _build_rule(4, MAIN_TABLE, EVERYWHERE, pack_attribute(FRA_SUPPRESS_PREFIXLEN, bytes(4))),
         _build_rule(5, ROUTER_TABLE, EVERYWHERE),
     ]
+    rule, guard = _build_guard(addresses, safeguard)
     tables = (_build_nat_table(aliases) if aliases else b"") + (
         _build_egress_table(addresses) if safeguard is Safeguard.EGRESS_HOOK else b""
     )
-    return {netlink.NETLINK_ROUTE: b"".join(messages), **_build_batch(tables)}
+    return {netlink.NETLINK_ROUTE: b"".join(messages) + rule, **nft.pack_batch(tables + guard)}
+
+
+def build_guard_messages(addresses: RouterAddresses, safeguard: Safeguard) -> dict[int, bytes]:
+    """The part of ``build_route_messages`` that the sandboxes of releases before 0.8.0 lack."""
+    rule, guard = _build_guard(addresses, safeguard)
+    return ({netlink.NETLINK_ROUTE: rule} if rule else {}) | nft.pack_batch(guard)
 
 
 def build_removal_messages(addresses: RouterAddresses, safeguard: Safeguard) -> dict[int, bytes]:
@@ -115,8 +125,17 @@ def build_removal_messages(addresses: RouterAddresses, safeguard: Safeguard) -> 
         _build_route(MAIN_TABLE, *route) + _build_route(MAIN_TABLE, *route, RTM_DELROUTE)
         for route in _list_main_routes(addresses, safeguard)
     )
-    table = _pack_changes(NFPROTO_NETDEV, [(kind, _pack_fields(TABLE)) for kind in (NFT_NEWTABLE, NFT_DELTABLE)])
-    return {netlink.NETLINK_ROUTE: routes, **_build_batch(table if safeguard is Safeguard.EGRESS_HOOK else b"")}
+    families = [nft.NFPROTO_INET, *([nft.NFPROTO_NETDEV] if safeguard is Safeguard.EGRESS_HOOK else ())]
+    return {netlink.NETLINK_ROUTE: routes, **nft.pack_batch(b"".join(map(nft.pack_table_removal, families)))}
+
+
+def _build_guard(addresses: RouterAddresses, safeguard: Safeguard) -> tuple[bytes, bytes]:
+    """The routing rule and the table."""
+    rule, chains = b"", [pod_guard.build_input_chain(addresses.router_hardware)]
+    if safeguard is Safeguard.NONE:
+        rule = _build_rule(-1, ROUTER_TABLE, EVERYWHERE, pack_attribute(FRA_FWMARK, pod_guard.ROUTER_MARK))
+        chains.append(pod_guard.build_output_chain(addresses.services, addresses.gateway))
+    return rule, nft.pack_table(nft.NFPROTO_INET, chains)
 
 
 def _list_main_routes(addresses: RouterAddresses, safeguard: Safeguard) -> list[tuple[IPv4Network, IPv4Address]]:
@@ -143,84 +162,37 @@ def _pack_ports(attribute: int, first: int, last: int) -> bytes:
     return pack_attribute(attribute, struct.pack("HH", min(first, 65534), min(last, 65534)))
 
 
-def _build_batch(changes: bytes) -> dict[int, bytes]:
-    header = struct.pack("!BBH", socket.AF_INET, 0, NFTABLES)
-    batch = pack_message(BATCH_BEGIN, REQUEST, header) + changes + pack_message(BATCH_END, REQUEST, header)
-    return {netlink.NETLINK_NETFILTER: batch} if changes else {}
-
-
-def _pack_changes(family: int, changes: Iterable[tuple[int, bytes]]) -> bytes:
-    header = struct.pack("!BBH", family, 0, NFTABLES)
-    return b"".join(
-        pack_message(kind, REQUEST if kind == NFT_DELTABLE else CREATE, header + fields) for kind, fields in changes
-    )
-
-
-def _build_table(family: int, chain: str, chain_type: str, hook: bytes, rules: Iterable[bytes]) -> bytes:
-    changes = [
-        (NFT_NEWTABLE, _pack_fields(TABLE)),
-        (NFT_NEWCHAIN, _pack_fields(TABLE, None, chain, hook, None, None, chain_type)),
-        *((NFT_NEWRULE, _pack_fields(TABLE, chain, None, rule)) for rule in rules),
-    ]
-    return _pack_changes(family, changes)
-
-
 def _build_nat_table(aliases: Iterable[tuple[IPv4Network, IPv4Network]]) -> bytes:
-    hook = _pack_fields(NF_INET_LOCAL_OUT, DNAT_PRIORITY)
-    return _build_table(socket.AF_INET, "aliases", "nat", hook, (_build_translation(*pair) for pair in aliases))
+    rules = [_build_translation(*pair) for pair in aliases]
+    return nft.pack_table(nft.NFPROTO_IPV4, [nft.Chain("aliases", "nat", (nft.OUTPUT_HOOK, DNAT_PRIORITY), rules)])
 
 
 def _build_translation(alias: IPv4Network, real: IPv4Network) -> bytes:
-    """The expressions of ``ip daddr ALIAS dnat to ip daddr & HOSTMASK | REAL``, from linux/netfilter/nf_tables.h."""
+    """The rule is ``ip daddr ALIAS dnat to ip daddr & HOSTMASK | REAL``."""
     dnat = 1
     return (
         _match_destination(alias, EQUALS)
-        + _load_destination(alias.hostmask, real[0])
-        + _pack_expression("nat", dnat, socket.AF_INET, REGISTER)
+        + LOAD_DESTINATION
+        + nft.mask_register(alias.hostmask, real[0])
+        + nft.pack_expression("nat", dnat, socket.AF_INET, REGISTER)
     )
 
 
 def _build_egress_table(addresses: RouterAddresses) -> bytes:
     """The rule is ``ip daddr PODS ip daddr != { GATEWAY, BROADCAST } ether daddr set ROUTER``."""
-    meta_protocol, router = 1, MAC_PREFIX + addresses.services[1].packed
+    meta_protocol, router = 1, addresses.router_hardware
     exceptions = addresses.gateway, addresses.pods.supernet().broadcast_address
     expressions = (
-        _pack_expression("meta", REGISTER, meta_protocol),
-        _pack_expression("cmp", REGISTER, EQUALS, pack_attribute(1, ETH_P_IP)),
+        nft.pack_expression("meta", REGISTER, meta_protocol),
+        nft.compare_register(EQUALS, pod_guard.ETH_P_IP),
         _match_destination(addresses.pods, EQUALS),
         *(_match_destination(IPv4Network(address), DIFFERS) for address in exceptions),
-        _pack_expression("immediate", REGISTER, pack_attribute(1, router)),
-        _pack_expression("payload", None, LINK_HEADER, 0, len(router), REGISTER),
+        nft.load_constant(router),
+        nft.pack_expression("payload", None, nft.LINK_HEADER, 0, len(router), REGISTER),
     )
-    hook = _pack_fields(NF_NETDEV_EGRESS, 0, INTERFACE)
-    return _build_table(NFPROTO_NETDEV, "to-router", "filter", hook, [b"".join(expressions)])
+    chain = nft.Chain("to-router", "filter", (nft.EGRESS_HOOK, 0, nft.INTERFACE), [b"".join(expressions)])
+    return nft.pack_table(nft.NFPROTO_NETDEV, [chain])
 
 
 def _match_destination(network: IPv4Network, operator: int) -> bytes:
-    comparison = _pack_expression("cmp", REGISTER, operator, pack_attribute(1, network[0].packed))
-    return _load_destination(network.netmask, EVERYWHERE[0]) + comparison
-
-
-def _load_destination(mask: IPv4Address, xor: IPv4Address) -> bytes:
-    """The expressions that put ``ip daddr & mask ^ xor`` into the register."""
-    operands = (pack_attribute(1, address.packed) for address in (mask, xor))
-    load = _pack_expression("payload", REGISTER, NETWORK_HEADER, DESTINATION_OFFSET, ADDRESS_BYTES)
-    return load + _pack_expression("bitwise", REGISTER, REGISTER, ADDRESS_BYTES, *operands)
-
-
-def _pack_expression(name: str, *fields: int | bytes | None) -> bytes:
-    return _pack_fields(_pack_fields(name, _pack_fields(*fields)))
-
-
-def _pack_fields(*values: int | str | bytes | None) -> bytes:
-    """Attributes of nftables, numbered from 1. Bytes are nested attributes, and None skips a number."""
-    packed = b""
-    for number, value in enumerate(values, 1):
-        match value:
-            case int():
-                packed += pack_attribute(number, struct.pack("!i", value))
-            case str():
-                packed += pack_attribute(number, value.encode() + b"\0")
-            case bytes():
-                packed += pack_attribute(number | NLA_F_NESTED, value)
-    return packed
+    return LOAD_DESTINATION + nft.compare_network(operator, network)

@@ -30,6 +30,8 @@ class RouterState(msgspec.Struct, frozen=True):
     """Whether the nodes on a rootless engine have moved from 127.0.0.1 to an address that pods can reach."""
     has_egress_hook: bool = False
     """Whether the kernel lets a pod change the hardware address to which a packet is sent."""
+    guarded_sandboxes: frozenset[str] = frozenset()
+    """The sandboxes that got the table of ``pod_guard`` after their start."""
 
     @property
     def routes_pods(self) -> bool:

@@ -16,3 +16,4 @@ class IsolatePod(Ask[str | None], wire_name="orchestrator.client.isolation.Isola
     labels: dict[str, str]
     addresses: tuple[str, ...]
     uid: str = ""
+    hardware_address: str = ""

@@ -193,7 +193,7 @@ class NetworkBuilder:
         if self._contained is not None:
             from orchestrator.network.router.policies import RouterPodFilter
 
-            router = RouterPodFilter(self._contained.router)
+            router = RouterPodFilter(self._contained.router, self._contained.list_hardware_addresses)
         filter_ = router or self._create_rules_writer(POLICY_RULES, _create_pod_filter)
         if filter_ is None:
             return None

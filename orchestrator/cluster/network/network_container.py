@@ -31,12 +31,14 @@ from orchestrator.machine_network.pod_routes import RouterAddresses
 from orchestrator.machine_network.router_state import read_router_state
 from orchestrator.machine_network.usage import is_local_address
 from orchestrator.network.proxy.addresses import is_outside_range
+from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.router.client import RouterClient, build_program
 from orchestrator.network.routes.connection_redirect import ConnectionRedirector
 from orchestrator.network.routes.sockets import ContainerSockets
 
 START_SECONDS = 15.0
 """How long startup waits for the network container."""
+LIST_SECONDS = 30.0
 FIRST_PUBLISHED_PORT = 61500
 """Above the ports that the kernel chooses for clients, and unlikely to be the port of a Service."""
 
@@ -102,6 +104,13 @@ class ContainerServiceAddresses:
             finally:
                 await disconnect(docker)
         return self.setup.state.has_node_alias
+
+    async def list_hardware_addresses(self) -> dict[str, str]:
+        """Raises ``RulesError``."""
+        try:
+            return await asyncio.wait_for(self.routes.list_hardware_addresses(), LIST_SECONDS)
+        except (RuntimeFailure, TimeoutError) as error:
+            raise RulesError(f"the engine does not list the pods: {str(error) or 'it does not answer'}") from error
 
     def find_policy_gap(self) -> str:
         return read_router_state(self.router.folder).explain_inactivity()

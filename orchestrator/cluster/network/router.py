@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import socket
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
 from orchestrator.health import BackgroundWork
-from orchestrator.kubelet.runtime.docker.network.sandbox_routes import SandboxRoutes
+from orchestrator.kubelet.runtime.docker.network.sandbox_routes import RouteChange, RunningSandbox, SandboxRoutes
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.machine_network.router_state import RouterMode, read_router_state, write_router_state
 from orchestrator.network.router.checks import find_router_problem, supports_egress_hook
@@ -88,23 +89,38 @@ class RouterSetup:
             await self._set_mode(RouterMode.UNAVAILABLE)
         elif not self.state.routes_pods:
             await self._set_mode(RouterMode.ADOPTING)  # From here on, no further sandbox starts without routes.
-        await self._update_running_pods(docker)
+        running = await self._routes.list_sandboxes(docker, self._network)
+        await self._update_running_pods(docker, running)
         if not self._problem:
             await self._set_mode(RouterMode.ACTIVE)
         self.checked.set()
+        if not self._problem:
+            await self._guard_running_pods(docker, running)
 
-    async def _update_running_pods(self, docker: aiodocker.Docker) -> None:
-        wanted, running = self.state.routes_pods, await self._routes.list_sandboxes(docker, self._network)
+    async def _update_running_pods(self, docker: aiodocker.Docker, running: Mapping[str, RunningSandbox]) -> None:
+        wanted = self.state.routes_pods
         changed = {key: value for key, value in self.state.changed_sandboxes.items() if key in running}
-        outdated = [key for key, has_routes in (running | changed).items() if has_routes != wanted]
+        outdated = [key for key, sandbox in running.items() if changed.get(key, sandbox.has_routes) != wanted]
         if outdated and wanted:
             await self._set_mode(RouterMode.ADOPTING)
             await self._client.send_request(LOAD_POLICIES, b"")  # Policies have had no effect on these pods so far.
         for sandbox_id in outdated:
             self.checked.set()
-            await self._routes.change_routes(docker, sandbox_id, wanted=wanted)
+            await self._routes.change_routes(docker, sandbox_id, RouteChange.ADD if wanted else RouteChange.REMOVE)
             changed = changed | {sandbox_id: wanted}
             self.save_state(changed_sandboxes=changed)
+            if wanted:
+                self._record_guard(sandbox_id, running)
+
+    async def _guard_running_pods(self, docker: aiodocker.Docker, running: Mapping[str, RunningSandbox]) -> None:
+        """The pods of a release before 0.8.0 have only the routes. Their policies stay in force meanwhile."""
+        for sandbox_id, sandbox in running.items():
+            if not sandbox.has_guard and sandbox_id not in self.state.guarded_sandboxes:
+                await self._routes.change_routes(docker, sandbox_id, RouteChange.ADD_GUARD)
+                self._record_guard(sandbox_id, running)
+
+    def _record_guard(self, sandbox_id: str, running: Mapping[str, RunningSandbox]) -> None:
+        self.save_state(guarded_sandboxes=self.state.guarded_sandboxes.intersection(running) | {sandbox_id})
 
     async def _set_mode(self, mode: RouterMode) -> None:
         self.save_state(mode=mode, reason=self._problem)

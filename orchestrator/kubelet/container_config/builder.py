@@ -61,7 +61,7 @@ SYSTEMD_STUB_ADDRESS = "127.0.0.53"
 SERVICES_SECONDS = 2.0
 """How long a static pod waits for the list of Services."""
 
-IsolatePod = Callable[[Pod, tuple[str, ...]], Awaitable[None]]
+IsolatePod = Callable[[Pod, Sandbox], Awaitable[None]]
 """Applies the NetworkPolicies to a pod and its addresses."""
 
 
@@ -133,7 +133,7 @@ class ConfigBuilder:
         self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None
     ) -> ContainerConfig:
         if self._isolate is not None and sandbox is not None and sandbox.ip:
-            await self._isolate(pod, sandbox.addresses)
+            await self._isolate(pod, sandbox)
         spec = obj["spec"]
         container = find_container(spec, name)
         placement = self.get_placement(pod, sandbox)

@@ -44,6 +44,8 @@ class Sandbox(msgspec.Struct, frozen=True, gc=False):
     created_at: float
     ipv6: str = ""
     """The IPv6 address, in dual-stack clusters."""
+    hardware_address: str = ""
+    """The MAC address, if the runtime reports it."""
 
     @property
     def addresses(self) -> tuple[str, ...]:

@@ -9,8 +9,10 @@ The router loads the same tables of Services and NetworkPolicies that a daemon w
 | ``table`` | a table that is loaded again into each new router |
 | ``services``, ``flows`` | divides the service ports between the router and listeners; ends stale UDP flows |
 | ``policies`` | adapts the rules of policies to a router that is not the pods' machine |
+| ``broadcasts`` | repeats the pods' broadcasts and multicasts while no policy exists |
 | ``entrance`` | the sockets at which the pods of a rootless engine reach Ingresses |
 | ``checks`` | finds out whether the machine has all that the router needs |
 
-``machine_network.pod_routes`` has the routes of pods, and ``cluster.network.router`` decides when the router is used.
+``machine_network.pod_routes`` and ``pod_guard`` lead the packets of pods here, and ``cluster.network.router`` decides
+when the router is used.
 """

@@ -2,46 +2,51 @@
 
 The tables are those of a daemon with root, with two additions. Traffic with the machine is forwarded here, so the
 rules must allow it explicitly. And Podman masquerades packets for other networks while they cross its bridge, before
-the router sees them, so only the hardware address tells which pod has sent them.
+the router sees them, so only the hardware address tells which pod has sent them. The engine reports that
+address.
 
 On a rootless engine, the Ingresses listen in the router (``entrance``). Egress policies apply to that traffic too.
 """
 
 from __future__ import annotations
 
-import asyncio
 import re
-import socket
-import struct
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Collection, Hashable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from ipaddress import IPv4Address, IPv4Network
 
 from orchestrator.machine_network.address_changes import read_machine_addresses, watch_machine_addresses
 from orchestrator.machine_network.pod_routes import RouterAddresses
+from orchestrator.machine_network.router_state import RouterMode, read_router_state
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.ruleset import ChainHook, NftLookup, Ruleset
-from orchestrator.network.proxy.nftables.union import RulesUpdate
-from orchestrator.network.router.client import RouterClient, is_router_down
+from orchestrator.network.proxy.nftables.union import Fragments, RulesUpdate
+from orchestrator.network.proxy.policy.rules import format_address_key
+from orchestrator.network.router.broadcasts import STOP_REPEATING, build_repeat_commands
+from orchestrator.network.router.client import RouterClient
 from orchestrator.network.router.program import LOAD_POLICIES
 from orchestrator.network.router.table import RouterTable
 
 BY_ADDRESS, BY_HARDWARE, HARDWARE_TYPE = "egress4", "egress4/hardware", "ether_addr : verdict"
-SIOCDARP, SIOCGARP, ATF_COM, DISCARD_PORT = 0x8953, 0x8954, 0x2, 9
-ARP_REQUEST = struct.Struct("H2x4s10x6s8xi16x16s")
-"""``struct arpreq``: family, address, hardware address, flags and interface."""
-ARP_DELAYS = (0, 0.01, 0.05, 0.2)
-"""The kernel answers for a pod at once. An address that stays silent belongs to a pod that has ended."""
 DESTINATION_BLOCKS = re.compile(r"^ip daddr \{ ([^}]*) \}")
 """Matches the rule of an ``ipBlock`` for egress."""
 
 
 class RouterPodFilter:
-    def __init__(self, client: RouterClient) -> None:
+    """``list_hardware`` returns the running pods' hardware addresses by IP address, and raises ``RulesError``."""
+
+    def __init__(self, client: RouterClient, list_hardware: Callable[[], Awaitable[Mapping[str, str]]]) -> None:
         self._client = client
         self._table = RouterTable("podium-policies", client, LOAD_POLICIES)
-        self._starting: Collection[str] = ()
+        self._list_hardware = list_hardware
+        self._has_listed = False
+        """Whether ``_hardware`` has the pods of earlier daemons. Each later pod is announced by ``expect_pod``."""
+        self._hardware: dict[str, str] = {}
+        self._announced: set[str] = set()
+        """The addresses that have been announced since the last update."""
+        self._isolating: dict[Hashable, Ruleset] = {}
+        """The fragments of the addresses that are isolated for egress."""
         self._machine: Collection[str] = ()
         with suppress(OSError):
             self._machine = read_machine_addresses()
@@ -62,70 +67,49 @@ class RouterPodFilter:
     def follow_container(self) -> None:
         self._table.follow_router()
 
-    def expect_pod(self, addresses: Collection[str]) -> None:
-        """Say that a pod has just got these addresses, and waits for the next update."""
-        self._starting = addresses
+    def expect_pod(self, address: str, hardware_address: str) -> None:
+        """Say that a pod has this address now. The next update has the pod's hardware address."""
+        if self._hardware.get(address) != hardware_address:
+            self._hardware[address] = hardware_address
+            self._announced.add(address)
+
+    def explain_delay(self) -> str | None:
+        """Why the last update is not in force yet; None if it is, or if this machine cannot have a router."""
+        if self._table.is_loading or read_router_state(self._client.folder).mode is RouterMode.UNAVAILABLE:
+            return None
+        return "the pods' router is not ready"
 
     async def install_rules(self, update: RulesUpdate | None, pods: Iterable[str]) -> None:
+        addresses = self._client.get_addresses()
         fragments, is_complete = update or RulesUpdate({})
-        isolated = {address for part in fragments.values() if part is not None for address in _get_jumps(part)}
-        starting, self._starting = isolated.intersection(self._starting), ()
-        hardware, addresses = await self._resolve_addresses(isolated, starting), self._client.get_addresses()
+        fragments = self._add_announced_fragments(fragments, is_complete=is_complete)
+        if is_complete and fragments:
+            await self._table.load_other_table(STOP_REPEATING)
+        if self._isolating and self._table.is_loading and not self._has_listed:
+            self._hardware |= await self._list_hardware()
+            self._has_listed = True
         adapted = {
-            key: None if part is None else adapt_fragment(part, addresses, hardware, self._machine)
+            key: None if part is None else adapt_fragment(part, addresses, self._hardware, self._machine)
             for key, part in fragments.items()
         }
         await self._table.update_rules(RulesUpdate(adapted, is_complete))
+        if update is None:
+            with suppress(RulesError):  # A kernel without nft_dup_ipv4 can still route everything else.
+                await self._table.load_other_table(build_repeat_commands(addresses))
 
     async def check_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
         await self._table.check_rules(rules or Ruleset())
 
-    async def _resolve_addresses(self, addresses: set[str], starting: set[str]) -> dict[str, str]:
-        """The hardware addresses of the pods that answer."""
-        found: dict[str, str] = {}
-        if not addresses or not self._table.is_active:
-            return found
-        try:
-            with await self._client.sockets.create(socket.SOCK_DGRAM) as probe:
-                found |= _ask_neighbours_afresh(probe, starting)
-                for delay in ARP_DELAYS:
-                    if missing := addresses - found.keys():
-                        await asyncio.sleep(delay)
-                        found |= _ask_neighbours(probe, missing)
-                        found |= _ask_neighbours_afresh(probe, starting - found.keys())
-        except OSError as error:
-            if not is_router_down(error):
-                raise RulesError(f"the router does not answer: {error}") from error
-        return found
-
-
-def _ask_neighbours_afresh(probe: socket.socket, addresses: Collection[str]) -> dict[str, str]:
-    """Delete the addresses from the ARP cache first, which only root and the user of a rootless engine may do.
-
-    An entry can name the previous owner of its address. If the entry is unanswered, the kernel asks only once a second.
-    """
-    for address in addresses:
-        with suppress(OSError):
-            _send_arp_command(probe, SIOCDARP, address)
-    return _ask_neighbours(probe, addresses)
-
-
-def _ask_neighbours(probe: socket.socket, addresses: Collection[str]) -> dict[str, str]:
-    found = {}
-    for address in addresses:
-        with suppress(OSError):  # Packets for silent addresses can fill the socket's buffer.
-            probe.sendto(b"", (address, DISCARD_PORT))
-        with suppress(OSError):
-            _, _, hardware, flags, _ = ARP_REQUEST.unpack(_send_arp_command(probe, SIOCGARP, address))
-            if flags & ATF_COM:
-                found[address] = hardware.hex(":")
-    return found
-
-
-def _send_arp_command(probe: socket.socket, command: int, address: str) -> bytes:
-    import fcntl
-
-    return fcntl.ioctl(probe, command, ARP_REQUEST.pack(socket.AF_INET, socket.inet_aton(address), b"", 0, b"eth0"))
+    def _add_announced_fragments(self, changed: Fragments, *, is_complete: bool) -> Fragments:
+        """An address can pass to another sandbox while its fragment stays the same."""
+        if is_complete:
+            self._isolating = {}
+        for key, part in changed.items():
+            self._isolating.pop(key, None)
+            if part is not None and _get_jumps(part):
+                self._isolating[key] = part
+        keys, self._announced = {format_address_key(address) for address in self._announced}, set()
+        return {**{key: self._isolating[key] for key in keys if key in self._isolating}, **changed}
 
 
 def _get_jumps(fragment: Ruleset) -> Mapping[str, str]:
@@ -139,7 +123,7 @@ def adapt_fragment(
     node = addresses.node_alias and addresses.translate_address(addresses.node_alias)
     if BY_ADDRESS not in fragment.lookups:
         return _add_node_to_blocks(fragment, IPv4Address(addresses.node_alias), node) if node else fragment
-    jumps = {hardware[address]: jump for address, jump in _get_jumps(fragment).items() if address in hardware}
+    jumps = {hardware[address]: jump for address, jump in _get_jumps(fragment).items() if hardware.get(address)}
     fragment = replace(fragment, lookups={**fragment.lookups, BY_HARDWARE: NftLookup(HARDWARE_TYPE, jumps)})
     if not fragment.hooks:
         return fragment

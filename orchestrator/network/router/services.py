@@ -6,12 +6,13 @@
 | any other | the router | a socket on the machine |
 | with an endpoint on the machine or in its other container networks | a socket | a socket |
 
-A firewall or the engine may keep the router from the endpoints of the last row, which the daemon reaches.
+A firewall or the engine may keep the router from the endpoints of the last row, which the daemon reaches. If such a
+Service has ordinary pods too, the router leads pods from its other frontends to those pods, so that policies apply.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 from functools import partial
 from ipaddress import IPv4Address, IPv4Network
@@ -23,7 +24,7 @@ from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
 from orchestrator.network.proxy.entry_rules import DnatPlan, PlanScope, PodOrigin
 from orchestrator.network.proxy.forwarding import PodsByNode, ServicePorts
 from orchestrator.network.proxy.nftables.bridges import find_interface, read_routes
-from orchestrator.network.proxy.service_ports import ExternalPolicy, Frontend, ServicePort
+from orchestrator.network.proxy.service_ports import Endpoint, ExternalPolicy, Frontend, ServicePort
 from orchestrator.network.router.client import RouterClient
 from orchestrator.network.router.flows import end_stale_flows
 from orchestrator.network.router.program import LOAD
@@ -99,16 +100,33 @@ class RouterForwarding:
             endpoints = port.list_all_endpoints()
             seen = replace(frontend, address=self._addresses.translate_address(frontend.address))
             has_rule = self.is_active and all(self._is_reachable(endpoint.address) for endpoint in endpoints)
-            if not has_rule or IPv4Address(frontend.address) not in self._addresses.services:
+            is_on_machine = IPv4Address(frontend.address) not in self._addresses.services
+            if not has_rule or is_on_machine:
                 sockets[frontend] = replace(port, uses_dnat=False)
+            routed = port if has_rule else self._select_pod_endpoints(port) if is_on_machine else None
             # The alias of a load balancer leads to its ClusterIP, which has the rule unless the port differs.
             is_duplicate = seen != frontend and port.external is not None and seen == port.external.cluster_frontend
-            if has_rule and seen.address and not is_duplicate:
+            if routed is not None and seen.address and not is_duplicate:
                 # A container that is no pod has no route to the router, so it must see the router as its client.
                 is_foreign = port.external is None and not all(endpoint.pod for endpoint in endpoints)
-                external = ExternalPolicy(frontend) if is_foreign else port.external
-                rules[frontend] = replace(port, frontend=seen, external=external)
+                external = ExternalPolicy(frontend) if is_foreign else routed.external
+                rules[frontend] = replace(routed, frontend=seen, external=external)
         return rules, sockets
+
+    def _select_pod_endpoints(self, port: ServicePort) -> ServicePort | None:
+        """The port with only its ordinary pods, which the socket on the machine would expose to every pod."""
+
+        def select(endpoints: Iterable[Endpoint]) -> tuple[Endpoint, ...]:
+            return tuple(endpoint for endpoint in endpoints if self._is_in_pod_network(endpoint.address))
+
+        if not self.is_active or port.external is None or not select(port.list_all_endpoints()):
+            return None
+        return replace(
+            port,
+            endpoints=select(port.endpoints),
+            endpoints_by_node=tuple((node, select(endpoints)) for node, endpoints in port.endpoints_by_node),
+            external=replace(port.external, inside_endpoints=select(port.external.inside_endpoints)),
+        )
 
     def _is_in_pod_network(self, text: str) -> bool:
         return (address := IPv4Address(text)) in self._addresses.pods and address != self._addresses.gateway

@@ -6,7 +6,7 @@ from orchestrator.machine_network.router_state import RouterMode, read_router_st
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.router.client import POLICIES_MARKER, RouterClient, is_router_down
-from orchestrator.network.router.program import LOAD_POLICIES
+from orchestrator.network.router.program import LOAD, LOAD_POLICIES
 
 
 class RouterTable(NftablesTable):
@@ -20,20 +20,26 @@ class RouterTable(NftablesTable):
 
     def follow_router(self) -> None:
         """Call this when a router has started or has changed its mode, and then update the rules."""
-        self.is_active = self._is_loading = read_router_state(self._client.folder).mode is RouterMode.ACTIVE
+        self.is_active = self.is_loading = read_router_state(self._client.folder).mode is RouterMode.ACTIVE
         self.mark_lost()
 
+    async def load_other_table(self, commands: str) -> None:
+        """Unlike an update of the policies, this does not make a new router forward. Raises ``RulesError``."""
+        await self._send_commands(LOAD, commands)
+
     async def _load_into_router(self, commands: str) -> None:
-        if not self._is_loading:
+        marker = f"add {POLICIES_MARKER}\n" if self._verb == LOAD_POLICIES else ""
+        await self._send_commands(self._verb, commands + marker)
+
+    async def _send_commands(self, verb: bytes, commands: str) -> None:
+        if not self.is_loading:
             return
-        if self._verb == LOAD_POLICIES:
-            commands += f"add {POLICIES_MARKER}\n"
         try:
-            if refusal := await self._client.send_request(self._verb, commands.encode()):
+            if refusal := await self._client.send_request(verb, commands.encode()):
                 self.mark_lost()  # A large change is loaded in parts, some of which may have taken effect.
                 raise RulesError(f"nft: {refusal.decode(errors='replace')}")
         except OSError as error:
             if not is_router_down(error):
                 self.mark_lost()
                 raise RulesError(f"the router does not answer: {error}") from error
-            self._is_loading = False
+            self.is_loading = False

@@ -4,6 +4,7 @@ import json
 import os
 import socket
 from contextlib import contextmanager
+from ipaddress import IPv4Network
 from pathlib import Path
 
 from orchestrator.cluster.owner_labels import compute_owner_hash
@@ -81,12 +82,44 @@ class Site:
         )
         self.expect("server", "client", self.cluster_ip, 80)
 
-    def connect(self, agent, host, port, **options):
-        """What ``agent`` receives from the address, or the name of its error."""
+    def call(self, agent, function, **arguments):
         with socket.socket(socket.AF_UNIX) as control:
             control.connect(str(self._agents / agent))
-            control.send(json.dumps({"host": host, "port": port, **options}).encode() + b"\n")
-            return control.recv(100).decode()
+            control.send(json.dumps([function, arguments]).encode() + b"\n")
+            return control.makefile().read()
+
+    def connect(self, agent, host, port, **options):
+        """What ``agent`` receives from the address, or the name of its error."""
+        return self.call(agent, "connect", host=host, port=port, **options)
+
+    def list_detours(self):
+        """The ways in which an ordinary program in ``client`` can try to avoid the router, as arguments of ``send``."""
+        direct, broadcast = {"SO_DONTROUTE": 1}, {"SO_BROADCAST": 1}
+        [route] = json.loads(self.run_in_pod("client", "ip -j route show scope link"))
+        detours = {
+            "on-link": {"host": self.server, "options": direct},
+            "on-link at the interface": {"host": self.server, "options": direct | {"SO_BINDTODEVICE": "eth0"}},
+            "at the interface": {"host": self.server, "options": {"SO_BINDTODEVICE": "eth0"}},
+            "broadcast": {"host": "255.255.255.255", "options": broadcast},
+            "subnet broadcast": {"host": str(IPv4Network(route["dst"]).broadcast_address), "options": broadcast},
+            "all hosts": {"host": "224.0.0.1"},
+            "multicast": {"host": "239.1.1.1"},
+        }
+        if link_local := self.call("server", "read_link_local_address"):
+            detours |= {"IPv6 link-local": {"host": link_local}, "IPv6 multicast": {"host": "ff02::1%eth0"}}
+        return detours
+
+    def find_deliveries(self, sender, receiver, attempts):
+        """Send a datagram for each attempt. Returns the names of those that arrive, once for each arrival."""
+        token = os.urandom(4).hex()
+        for name, arguments in attempts.items():
+            self.call(sender, "send", **{"message": token + name, "port": PORT, **arguments})
+        assert self.connect(sender, "192.0.2.99", PORT, udp=True) == DROPPED  # Gives the datagrams time to arrive.
+        received = json.loads(self.call(receiver, "list_datagrams"))
+        return sorted(text.removeprefix(token) for text in received if text.startswith(token))
+
+    def run_in_pod(self, name, command):
+        return self.run_as_root(f"nsenter -n -t $(pgrep -of 'agent.py [{name[0]}]{name[1:]}') {command}")
 
     def expect(self, beginning, *arguments, **options):
         def check():
@@ -95,6 +128,9 @@ class Site:
             return result
 
         return block_until(check, timeout_seconds=60, interval_seconds=0.3, retry_on=(AssertionError, OSError))
+
+    def get_router_pid(self):
+        return self.run(f"{self.engine} inspect --format {{{{.State.Pid}}}} {self.router}").strip()
 
     def kill_daemon(self):
         self.run(f"kill -9 {json.loads((self.machine.data_dir / 'daemon.json').read_text())['pid']}")

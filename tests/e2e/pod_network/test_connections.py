@@ -2,6 +2,7 @@
 
 import json
 import os
+from ipaddress import IPv4Address
 
 import pytest
 
@@ -89,6 +90,93 @@ def test_an_egress_policy_restricts_other_machines_but_not_the_own_machine(site,
     site.expect("machine", "client", MACHINE, PORT)
     site.apply(build_policy("client", "Egress", egress=[{"to": [{"ipBlock": {"cidr": f"{NEIGHBOUR}/32"}}]}]))
     site.expect("neighbour", "client", NEIGHBOUR, PORT)
+
+
+def test_without_policies_each_datagram_and_broadcast_arrives_once(site):
+    attempts = {name: attempt for name, attempt in site.list_detours().items() if "IPv6" not in name}
+    assert site.find_deliveries("client", "server", attempts) == sorted(attempts)
+
+
+@pytest.mark.parametrize(("pod", "direction"), [("server", "Ingress"), ("client", "Egress")])
+def test_no_socket_option_or_kind_of_address_bypasses_a_policy(site, policies, pod, direction):
+    site.apply(build_policy(pod, direction))
+    site.expect(DROPPED, "client", site.server, PORT)
+    node_port = {"host": site.node, "port": site.service["spec"]["ports"][1]["nodePort"]}
+    attempts = site.list_detours() | {"node port": node_port | {"options": {"SO_DONTROUTE": 1}}}
+    assert site.find_deliveries("client", "server", attempts) == []
+    assert site.find_deliveries("client", "client", {"own": {"host": "239.1.1.1"}}) == ["own"]
+
+
+def test_a_policy_applies_at_an_external_address_that_the_node_has(site, policies):
+    if site.setup == "podman":
+        pytest.skip("the node has a loopback address")
+    ports = [{"port": 8080, "targetPort": PORT}]
+    site.apply(workloads.service("external", selector={"app": "server"}, externalIPs=[site.node], ports=ports))
+    site.expect("server", "client", site.node, 8080)
+    site.apply(build_policy("server", "Ingress"))
+    site.expect(DROPPED, "client", site.server, PORT)
+    assert site.connect("client", site.node, 8080) == DROPPED
+    site.expect("server", "machine", site.node, 8080)
+    site.run("podium delete service external")
+
+
+def test_an_egress_policy_applies_to_the_container_port_of_a_host_port_but_not_to_its_replies(site, policies):
+    attempts = {"from the port": {"host": NEIGHBOUR, "from_server": True}}
+    site.apply(build_policy("server", "Egress"))
+    site.expect(DROPPED, "server", NEIGHBOUR, PORT)
+    assert site.find_deliveries("server", "neighbour", attempts) == []
+    site.expect("server", "neighbour", MACHINE, HOST_PORT)
+    site.apply(build_policy("server", "Egress", egress=[{}]))
+    site.expect("neighbour", "server", NEIGHBOUR, PORT)
+    assert site.find_deliveries("server", "neighbour", attempts) == list(attempts)
+
+
+def run_pod_that_sends_at_once(site, name):
+    """The pod sends its name to the neighbour and to ``server``, and ends."""
+    pod = site.build_pod(name)
+    script = f"for to in {NEIGHBOUR, site.server}: socket.socket(type=2).sendto(b'{name}', (to, {PORT}))"
+    pod["spec"]["containers"][0]["command"] = ["/usr/bin/python3", "-c", f"import socket\n{script}"]
+    pod["spec"]["restartPolicy"] = "Never"
+    site.apply(pod)
+
+
+def list_receivers(site, name):
+    site.run(
+        f"podium wait pod/{name} --for jsonpath={{.status.phase}}=Succeeded --timeout 2m; podium delete pod {name}"
+    )
+    return [agent for agent in ("neighbour", "server") if name in json.loads(site.call(agent, "list_datagrams"))]
+
+
+def test_a_new_pod_is_isolated_from_its_first_packet_whatever_the_router_knows_by_arp(site, policies):
+    site.apply(build_policy("isolated", "Egress"))
+    run_pod_that_sends_at_once(site, "free")
+    assert list_receivers(site, "free") == ["neighbour", "server"]
+    if site.setup != "root":
+        pid = site.get_router_pid()
+        following = [IPv4Address(site.server) + number for number in range(1, 20)]
+        unused = [address for address in following if str(address) != site.client]
+        entries = (f"neigh replace {address} dev eth0 lladdr 02:00:00:00:00:01" for address in unused)
+        site.run_as_root("".join(f"nsenter -n -t {pid} ip {entry}\n" for entry in entries))
+    run_pod_that_sends_at_once(site, "isolated")
+    try:
+        assert list_receivers(site, "isolated") == []
+    finally:
+        if site.setup != "root":
+            site.run_as_root(f"nsenter -n -t {pid} ip neigh flush nud permanent dev eth0")
+
+
+@pytest.mark.nightly
+def test_an_isolated_pod_waits_for_a_slow_update_of_the_rules(site, policies):
+    site.apply(build_policy("late", "Egress"))
+    pid = site.run_as_root("pgrep -f 'nftables/worker.py$'").strip() if site.setup == "root" else site.get_router_pid()
+    site.run_as_root(f"kill -STOP {pid}")
+    try:
+        run_pod_that_sends_at_once(site, "late")
+        message = site.machine.wait("podium get pod late -o jsonpath='{..waiting.message}'")
+        assert message.startswith("the NetworkPolicies cannot be applied")
+    finally:
+        site.run_as_root(f"kill -CONT {pid}")
+    assert list_receivers(site, "late") == []
 
 
 def test_an_egress_policy_follows_the_addresses_of_the_machine(site, policies):

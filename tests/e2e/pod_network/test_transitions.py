@@ -1,11 +1,13 @@
 """Running pods keep their connectivity when the router comes or goes."""
 
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from orchestrator.machine_network.router_state import read_router_state
 from tests.e2e.binaries import needs_program
-from tests.e2e.pod_network.site import DROPPED, NEIGHBOUR, PORT, build_policy, start_site
+from tests.e2e.pod_network.site import DROPPED, HOST_PORT, MACHINE, NEIGHBOUR, PORT, build_policy, start_site
 from tests.e2e.releases import extract_release
 
 pytestmark = [
@@ -46,6 +48,29 @@ def test_the_pods_of_a_release_without_a_router_get_their_routes_and_policies(se
         site.expect(DROPPED, "server", site.client, PORT)
         check_services(site)
         assert site.get("pod/server")["status"]["hostIP"] == site.node
+
+
+@pytest.mark.parametrize("setup", ["group", "podman"])
+def test_the_pods_of_a_release_without_the_guard_stay_isolated_and_get_the_guard(setup):
+    with start_site(setup) as site:
+        (tree := site.machine.user.home / "release").mkdir()
+        site.run(f"PYTHONPATH={extract_release('1f2faf91', tree)}:$PYTHONPATH; podium up -d --runtime docker")
+        site.deploy()
+        site.apply(build_policy("client", "Egress"))
+        site.expect(DROPPED, "client", NEIGHBOUR, PORT)
+        assert "on-link" in site.find_deliveries("client", "server", site.list_detours())
+        site.expect("server", "machine", MACHINE, HOST_PORT, keep="open")
+        site.run("podium down --keep-containers")
+        with ThreadPoolExecutor(1) as thread:
+            start = thread.submit(site.run, "podium up -d")
+            while len(read_router_state(site.machine.data_dir / "network").guarded_sandboxes) < 2:
+                assert site.connect("client", NEIGHBOUR, PORT) == site.connect("client", site.server, PORT) == DROPPED
+        assert "NetworkPolicies" not in start.result()
+        assert site.find_deliveries("client", "server", site.list_detours()) == []
+        assert site.connect("client", NEIGHBOUR, PORT) == DROPPED
+        assert site.connect("machine", MACHINE, HOST_PORT, keep="open").startswith("server")
+        site.run("podium delete networkpolicies --all")
+        check_services(site)
 
 
 def test_without_nftables_the_daemon_forwards_services_and_says_that_policies_have_no_effect():

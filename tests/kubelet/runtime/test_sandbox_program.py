@@ -36,7 +36,7 @@ def command(request, tmp_path):
     program.chmod(0o755)
     messages = build_route_messages(ADDRESSES, [80])
     if emulator:  # QEMU passes on no rules, so only the route is sent, whose first byte is its length.
-        messages[0] = messages[0][: messages[0][0]]
+        messages = {0: messages[0][: messages[0][0]]}
     return ["env", "-i", "PATH=/usr/bin", *encode_messages(messages), *emulator, program]
 
 
@@ -67,8 +67,8 @@ def test_the_program_ends_with_the_error_of_the_kernel(command):
     assert subprocess.run(["unshare", "--net", *command], timeout=30).returncode == errno.ENETUNREACH
 
 
-@pytest.mark.parametrize("safeguard", [Safeguard.EGRESS_HOOK, Safeguard.MAIN_ROUTES])
-def test_a_safeguard_can_be_added_and_removed_twice(safeguard, tmp_path):
+@pytest.mark.parametrize("safeguard", Safeguard)
+def test_the_guard_and_a_safeguard_can_be_added_and_removed_twice(safeguard, tmp_path):
     architecture = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
     (program := tmp_path / "pause").write_bytes(build_pause_executable(architecture, build_prologue(architecture)))
     program.chmod(0o755)
@@ -84,6 +84,6 @@ def test_a_safeguard_can_be_added_and_removed_twice(safeguard, tmp_path):
                 pause.kill()
             assert result == b"ok\n"
             state = subprocess.check_output([*enter, "sh", "-c", "ip route; nft list tables"], text=True)
-            states.append(("10.9.1.0/24 via 10.9.0.1" in state, "table netdev podium" in state))
-    added = (safeguard is Safeguard.MAIN_ROUTES, safeguard is Safeguard.EGRESS_HOOK)
-    assert states == [added, added, (False, False), (False, False)]
+            states.append([text in state for text in ("10.9.1.0/24 via 10.9.0.1", "netdev podium", "inet podium")])
+    added = [safeguard is Safeguard.MAIN_ROUTES, safeguard is Safeguard.EGRESS_HOOK, True]
+    assert states == [added, added, [False] * 3, [False] * 3]

@@ -77,6 +77,15 @@ async def test_an_endpoint_on_the_machine_keeps_a_socket_that_all_pods_may_use(c
     assert CLUSTER.address not in client.commands[0]
 
 
+async def test_pods_do_not_reach_the_socket_of_a_node_port_that_leads_to_the_machine_and_to_pods(client):
+    forwarding, node_port = RouterForwarding(client), Frontend("TCP", "127.16.0.9", 30080)
+    port = ServicePort(node_port, "a/b", (Endpoint("127.0.0.1", 6443), POD), external=ExternalPolicy(CLUSTER))
+    await forwarding.install_rules({node_port: port}, {}, None)
+    assert forwarding.list_sockets() == {node_port: port}
+    assert f"198.18.0.255 . tcp . 30080 : {POD.address} . {POD.port}" in client.commands[0]
+    assert "6443" not in client.commands[0]
+
+
 @pytest.mark.parametrize("record", ['{"mode": "adopting"}', '{"mode": "unavailable"}', "damaged"])
 async def test_sockets_serve_all_ports_until_the_router_is_active(client, record):
     (client.folder / STATE_FILE).write_text(record)

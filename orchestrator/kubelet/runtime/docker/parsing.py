@@ -67,13 +67,14 @@ def parse_sandbox(inspected: InspectResult) -> Sandbox:
         labels[POD_UID],
         int(labels[ATTEMPT]),
         bool(inspected["State"]["Running"]) and not disconnected and not has_exited,
-        _read_address(settings),
+        read_address(settings),
         parse_timestamp(inspected["Created"]),
-        _read_address(settings, "GlobalIPv6Address"),
+        read_address(settings, "GlobalIPv6Address"),
+        read_address(settings, "MacAddress"),
     )
 
 
-def _read_address(settings: InspectResult, field: str = "IPAddress") -> str:
+def read_address(settings: InspectResult, field: str = "IPAddress") -> str:
     if settings.get(field):
         return str(settings[field])
     networks = settings.get("Networks") or {}

@@ -9,11 +9,13 @@ Blocking, but only for the time of a few small files.
 from __future__ import annotations
 
 import ipaddress
+import socket
 import subprocess
 from collections.abc import Iterable
 from pathlib import Path
 
 from orchestrator.health import BackgroundWork
+from orchestrator.machine_network.netlink import read_interface_networks
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.hairpin import enable_hairpin_mode
 
@@ -34,6 +36,8 @@ class BridgeNetfilter:
         self._pods: set[str] = set()
         """The addresses whose interfaces have been found and prepared."""
         self._interfaces: set[str] = set()
+        self.pod_bridges: set[str] = set()
+        """The bridges to which pods are connected. The other interfaces lead to the pods of other machines."""
 
     def enable_for_pods(self, pods: Iterable[str]) -> list[str]:
         """Make these pods' bridged traffic pass the rules. Returns the addresses that no local interface leads to.
@@ -52,6 +56,9 @@ class BridgeNetfilter:
                 _enable_bridge_netfilter(interface)
             self._interfaces.add(interface)
         self._enable_hairpin_mode()
+        for address, interface in interface_by_address.items():
+            if interface not in self.pod_bridges and _is_on_bridge(address, interface):
+                self.pod_bridges.add(interface)
         self._pods |= {address for address, interface in interface_by_address.items() if interface}
         return [address for address, interface in interface_by_address.items() if not interface]
 
@@ -74,6 +81,16 @@ class BridgeNetfilter:
             HAIRPIN_MODE.report_failure(error)
         else:
             HAIRPIN_MODE.report_success()
+
+
+def _is_on_bridge(address: str, interface: str) -> bool:
+    if not interface or not (INTERFACES_DIR / interface / "bridge").exists():
+        return False
+    try:
+        networks, index = read_interface_networks(), socket.if_nametoindex(interface)
+    except OSError as error:
+        raise RulesError(f"the addresses of {interface} cannot be read: {error}") from error
+    return any(ipaddress.ip_address(address) in network for network, found in networks if found == index)
 
 
 def _enable_bridge_netfilter(bridge: str) -> None:

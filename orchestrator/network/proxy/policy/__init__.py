@@ -7,6 +7,7 @@
 | ``ports``, ``peers`` | pure: the matches of a policy rule's ports and peers |
 | ``rules`` | pure: the rules of one policy, and of one address |
 | ``compiler`` | pure: which of these rules a change of policies, pods and namespaces affects |
+| ``waiting`` | pure: which starting pods must wait while the kernel lacks the current rules |
 | ``filter`` | loads the rule set into the kernel |
 | ``enforcer`` | the actor that watches them and keeps the kernel's rules up to date |
 

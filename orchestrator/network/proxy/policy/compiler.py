@@ -16,6 +16,7 @@ from orchestrator.network.proxy.policy.rules import (
     PodGroup,
     build_address_fragment,
     build_base_fragment,
+    format_address_key,
 )
 
 Changes = Mapping[str, NetworkPolicy | PolicyPod | None]
@@ -59,7 +60,7 @@ class PolicyCompiler:
             else:
                 fragments["policy", key] = self._replace_policy(key, part)
         for address in sorted(self._changed_addresses):
-            fragments["address", address] = self._compile_address(address)
+            fragments[format_address_key(address)] = self._compile_address(address)
         self._changed_addresses = set()
         return RulesUpdate(fragments, is_complete=not previous_versions)
 

@@ -1,6 +1,6 @@
 """The actor that enforces NetworkPolicies: it watches policies, and pods and namespaces once there is a policy.
 
-The modules that compute the rules are imported when the first policy appears.
+The compiler of the rules is imported when the first policy appears.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.network.changes import ChangeLog
 from orchestrator.network.partial_update import PartialUpdater, UpdateTarget
-from orchestrator.network.proxy.errors import RulesError
+from orchestrator.network.proxy.errors import CannotEnforceError, RulesError
 from orchestrator.network.proxy.policy.announcements import Announcements
+from orchestrator.network.proxy.policy.pod import PolicyPod
 
 if TYPE_CHECKING:
     from orchestrator.network.proxy.nftables.ruleset import Ruleset
     from orchestrator.network.proxy.nftables.union import RulesUpdate
     from orchestrator.network.proxy.policy.compiler import PolicyCompiler
-    from orchestrator.network.proxy.policy.pod import PolicyPod
     from orchestrator.network.proxy.policy.rules import NetworkPolicy
     from orchestrator.network.router.policies import RouterPodFilter
 
@@ -43,8 +43,6 @@ STARTING_SECONDS = 300.0
 """How long a starting pod is remembered before it appears in the pod cache, whose watch may have stalled."""
 UNWATCHED_STARTING_SECONDS = 5.0
 """The same without a policy. The enforcer then ignores pods, so a missing pod has probably been deleted."""
-MAX_HOLD_SECONDS = 60.0
-"""How long containers wait if the kernel has outdated rules and refuses new rules. Afterwards they start anyway."""
 MAX_LOOP_POLICY_BYTES = 32 * 1024
 """Policies of a larger total size are compiled in a thread, because the whole cluster shares the event loop."""
 CHANGED = ("changed",)
@@ -90,7 +88,8 @@ class NetworkPolicyEnforcer(Actor):
     """The actor that enforces NetworkPolicies, one per machine.
 
     The rules stay in place when the actor stops, because the pods may go on without it. A policy whose rules cannot be
-    computed or installed isolates its pods and allows nothing.
+    computed or installed isolates its pods and allows nothing. The containers of an isolated pod wait until the pod's
+    rules are in force, unless this machine cannot enforce policies at all.
     """
 
     def __init__(
@@ -116,7 +115,8 @@ class NetworkPolicyEnforcer(Actor):
         self._sync_scheduled = self._retry_scheduled = False
         """Whether a ``SyncRules`` or ``RetryRules`` is on its way."""
         self._announcements = announcements or Announcements()
-        self._failing_since: float | None = None
+        self._is_unsupported = False
+        """Whether the kernel has refused a sample at the start, and has accepted no rules since."""
         self._reported: dict[str, tuple[str, float]] = {}
         """For each policy that is not enforced, by uid, the reason that was last reported in an Event, and when."""
 
@@ -129,7 +129,9 @@ class NetworkPolicyEnforcer(Actor):
         self._policies = await self._informers.subscribe(
             NETWORKPOLICIES, self.context.ref, self._changes.wrap_keys(_policy_change_keys)
         )
-        if self._router is not None:
+        if self._router is None:
+            self.context.task(self._check_kernel(), "kernel check")
+        else:
             self.context.task(self._router.watch_restarts(lambda: self.context.send_after(0, ReloadRules())), "router")
             watch = self._router.watch_addresses(lambda: self.context.send_after(0, RecomputeRules()))
             self.context.task(watch, "addresses")
@@ -160,6 +162,14 @@ class NetworkPolicyEnforcer(Actor):
                 assert_never(message)
         return None
 
+    async def _check_kernel(self) -> None:
+        from orchestrator.network.proxy.policy.rules import build_base_fragment
+
+        try:
+            await self._filter.check_rules(build_base_fragment([4]), [])
+        except RulesError:
+            self._is_unsupported = not self._rules.applied
+
     def _schedule_sync(self) -> None:
         if not self._sync_scheduled:
             self._sync_scheduled = True
@@ -180,15 +190,30 @@ class NetworkPolicyEnforcer(Actor):
         expires_at = now + (STARTING_SECONDS if has_policies else UNWATCHED_STARTING_SECONDS)
         for key in self._announcements.add(message, expires_at):
             self._changes.add_key(POD_PREFIX + key)
+        if self._router is not None:
+            self._router.expect_pod(message.addresses[0], message.hardware_address)
         if not has_policies:
             return None
-        if self._router is not None:
-            self._router.expect_pod(message.addresses)
-        error = await self._sync_rules()
-        is_recent = self._failing_since is not None and now < self._failing_since + MAX_HOLD_SECONDS
-        return error if is_recent and self._rules.applied else None
+        return self._explain_wait(f"{POD_PREFIX}{message.namespace}/{message.name}", await self._sync_rules())
 
-    async def _sync_rules(self) -> str | None:
+    def _explain_wait(self, key: str, error: RulesError | None) -> str | None:
+        """Why a pod's containers must wait after an update that has ended with ``error``."""
+        from orchestrator.network.proxy.policy.waiting import needs_current_rules
+
+        pod = self._pod_parts.get(key)
+        if not isinstance(pod, PolicyPod) or self._is_unsupported or isinstance(error, CannotEnforceError):
+            return None
+        if error is not None:
+            reason: str | None = str(error)
+        elif key not in self._rules.applied:
+            reason = "the kernel refuses the pod's rules"
+        else:
+            reason = self._router.explain_delay() if self._router else None
+        if reason and needs_current_rules(pod, self._policy_parts.values(), self._rules.applied.values()):
+            return reason
+        return None
+
+    async def _sync_rules(self) -> RulesError | None:
         """Returns the error if the kernel refuses the rules."""
         await self._informers.synced(NETWORKPOLICIES)
         changed = await self._read_changes()
@@ -202,12 +227,10 @@ class NetworkPolicyEnforcer(Actor):
             POLICY_RULES.report_failure(error)
             self._report_not_enforced(self._policies.list(), str(error))
             self._schedule_retry()
-            if self._failing_since is None:
-                self._failing_since = self.context.clock.monotonic()
-            return str(error)
+            return error
         POLICY_RULES.report_success()
         self._report_recovery()
-        self._failing_since = None
+        self._is_unsupported &= not self._rules.applied
         if self._policy_parts and self._announcements.uncached:
             self._schedule_retry()
         return None
@@ -340,8 +363,6 @@ def _create_compiler() -> PolicyCompiler:
 
 
 def _list_addresses(parts: Iterable[NetworkPolicy | PolicyPod]) -> list[str]:
-    from orchestrator.network.proxy.policy.pod import PolicyPod
-
     return [address for part in parts if isinstance(part, PolicyPod) for address in part.addresses]
 
 

@@ -28,12 +28,8 @@ MAX_NAME_LENGTH = 200
 KEYWORDS = {4: "ip", 6: "ip6"}
 ADDRESS_TYPES = {4: "ipv4_addr", 6: "ipv6_addr"}
 ACCEPT_ESTABLISHED = "ct state established,related accept"
-NEIGHBOUR_RULES = (
-    "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
-    "ip6 daddr { fe80::/10 } meta l4proto { tcp, udp, sctp } drop",
-)
-"""For IPv6: pods may ask for each other's hardware address, as they do by ARP with IPv4. They do not talk to link-local
-addresses, which no policy names."""
+ACCEPT_NEIGHBOUR_DISCOVERY = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept"
+"""Pods may ask for each other's hardware address, as they do by ARP with IPv4."""
 PRIORITIES = {"Egress": -12, "Ingress": -11}
 """The hook priorities of the base chains. They run before the filters of other programs, which have priority 0."""
 
@@ -77,7 +73,7 @@ def build_base_fragment(versions: Sequence[int]) -> Ruleset:
     for direction, priority in PRIORITIES.items():
         base, side = direction.lower(), "saddr" if direction == "Egress" else "daddr"
         hooks[base] = ChainHook("filter", "forward", priority)
-        rules = [ACCEPT_ESTABLISHED, *(NEIGHBOUR_RULES if 6 in versions else ())]
+        rules = [ACCEPT_ESTABLISHED, *([ACCEPT_NEIGHBOUR_DISCOVERY] if 6 in versions else ())]
         for version in versions:
             name, keyword = f"{base}{version}", KEYWORDS[version]
             lookups |= _build_isolation_lookups(direction, version, {})
@@ -85,6 +81,20 @@ def build_base_fragment(versions: Sequence[int]) -> Ruleset:
             rules.append(f"{keyword} {side} vmap @{name}")
         chains[base] = tuple(rules)
     return Ruleset(hooks, chains, lookups)
+
+
+def build_bridge_fragment(bridges: Iterable[str]) -> Ruleset:
+    """Drop the packets between pods whose addresses no policy can name. Other bridges of the machine are left alone."""
+    names = ", ".join(f'"{name}"' for name in sorted(bridges))
+    is_bridged = f"iifname {{ {names} }} oifname {{ {names} }}"
+    unnamed = "meta pkttype { broadcast, multicast }", "ip6 saddr fe80::/10", "ip6 daddr fe80::/10"
+    rules = ACCEPT_NEIGHBOUR_DISCOVERY, *(f"{is_bridged} {match} drop" for match in unnamed)
+    return Ruleset({"bridges": ChainHook("filter", "forward", PRIORITIES["Egress"] - 1)}, {"bridges": rules})
+
+
+def format_address_key(address: str) -> tuple[str, str]:
+    """The key of an address's fragment in an update."""
+    return "address", address
 
 
 def build_address_fragment(address: str, owners: Sequence[tuple[PolicyPod, Sequence[PodGroup]]]) -> Ruleset:

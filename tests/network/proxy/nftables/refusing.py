@@ -24,7 +24,7 @@ from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 from tests.network.suspensions import list_warned_objects
 from tests.support.harness import InformerHarness
 
-BRIDGES = Mock(**{"enable_for_pods.return_value": []})
+BRIDGES = Mock(pod_bridges={"cni0"}, **{"enable_for_pods.return_value": []})
 
 
 def list_table(table):

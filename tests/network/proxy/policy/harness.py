@@ -57,10 +57,11 @@ class EnforcerHarness(FakeApiHarness):
 
 
 @asynccontextmanager
-async def start_enforcer() -> AsyncIterator[EnforcerHarness]:
+async def start_enforcer(problem: str = "") -> AsyncIterator[EnforcerHarness]:
     async with EnforcerHarness.start() as harness:
         recorder = await harness.start_recorder("kube-proxy")
         harness.informers, harness.filter = harness.create_informers(), RecordingFilter()
+        harness.filter.problem = problem
         await harness.system.spawn(
             child(NetworkPolicyEnforcer, harness.informers, recorder, harness.filter), name="enforcer"
         )

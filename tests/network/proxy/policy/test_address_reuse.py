@@ -6,7 +6,7 @@ import pytest
 
 from orchestrator.client.kinds import NETWORKPOLICIES, PODS
 from orchestrator.client.nodes.isolation import IsolatePod
-from orchestrator.network.proxy.policy.enforcer import MAX_HOLD_SECONDS, STARTING_SECONDS
+from orchestrator.network.proxy.policy.enforcer import STARTING_SECONDS
 from tests.network.proxy.policy.harness import start_enforcer
 
 ADDRESS, OTHER_ADDRESS = "10.0.0.1", "10.0.0.2"
@@ -134,13 +134,3 @@ async def test_an_address_in_two_statuses_gets_only_the_common_access_until_one_
         assert (node.admitted, rules.chains[chain]) == (set(), ("jump ingress/default/backup", "drop"))
         await node.report("other", conditions=NO_SANDBOX)
         assert node.admitted == {ADDRESS}
-
-
-async def test_containers_wait_for_a_limited_time_while_the_kernel_keeps_outdated_rules():
-    async with start_node() as node:
-        await node.start_pod("backup", BACKUP)
-        uid = await node.create_pod("other", {})
-        node.harness.filter.problem = "no memory"
-        assert await node.announce("other", {}, uid) == "no memory"
-        await node.harness.settle(MAX_HOLD_SECONDS)
-        assert await node.announce("other", {}, uid) is None
