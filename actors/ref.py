@@ -161,22 +161,7 @@ class Ref(Address, Generic[P]):
         in_handler = sender is not None and sender.worker is not None and current.is_in_handler(sender)
         if in_handler:
             chain_end = check_cycle(sender, cell)  # type: ignore[arg-type]
-        cls: Any = type(message)
-        trace = _get_current_cause()
-        if sender is None:
-            envelope = system.envelopes.get(cls)
-            if trace is None and system.spans is not None:
-                trace = system.spans.current()
-        else:
-            envelope = sender.envelopes.get(cls)
-            if trace is None and sender.trace is not None:
-                trace = current.current_cause()
-        if envelope is None:
-            envelope = self._get_envelope(message, sender)
-        try:
-            body = system._encoders[cls](message)
-        except Exception:  # as in ``tell``
-            body = system.codec.encode(message)
+        envelope, trace, body = self._encode_message(message, sender)
         call = system.asks.open(timeout, trace)
         correlation, header, future, deadlines = call
         in_task = False
@@ -208,12 +193,7 @@ class Ref(Address, Generic[P]):
             elif in_task:
                 system._untrack_task_ask(sender, correlation)  # type: ignore[arg-type]
         if status == 0:
-            codec = system.codec
-            decode = codec.reply_decoders.get(cls) or codec.get_reply_decoder(cls)
-            try:
-                reply: R = decode(body)
-            except UNREADABLE as error:
-                raise self._build_reply_mismatch_error(cls, body, error) from None
+            reply: R = self._decode_reply(type(message), body)
             return reply
         if idle:
             await asyncio.tasks.sleep(0)  # Let supervisors react first, because the caller may ask again at once.
@@ -247,31 +227,40 @@ class Ref(Address, Generic[P]):
         reply: R = await self.ask(attach_id(self._system.codec, message, ask_id), timeout, urgent=urgent)
         return reply
 
+    def _encode_message(self, message: Any, sender: Cell | None) -> tuple[bytes, Trace | None, bytes]:
+        """The envelope, the trace and the body of a message from ``sender``. Raises ``Unpackable``."""
+        system, cls, trace = self._system, type(message), _get_current_cause()
+        if sender is None:
+            if trace is None and system.spans is not None:
+                trace = system.spans.current()
+        elif trace is None and sender.trace is not None:
+            trace = current.current_cause()
+        try:
+            return (sender or system).envelopes[cls], trace, system._encoders[cls](message)
+        except Exception:  # The first message of its type, or one for which the codec has a better error.
+            return self._get_envelope(message, sender), trace, system.codec.encode(message)
+
+    def _decode_reply(self, cls: Any, body: bytes) -> Any:
+        """The reply to a message of the type ``cls``. Raises ``Refused`` for a reply of the wrong type."""
+        codec = self._system.codec
+        decode = codec.reply_decoders[cls] if cls in codec.reply_decoders else codec.get_reply_decoder(cls)
+        try:
+            return decode(body)
+        except UNREADABLE as error:
+            if body == PLAIN:  # A handler without a case for the message returns None.
+                raise Refused(UNHANDLED, f"{self.path} gave no reply to {cls.__qualname__}") from None
+            text = f"{self.path} answered {cls.__qualname__} with something else: {error}"
+            raise Refused("undecodable", text) from None
+
     def _send_tell(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
         cell = self._cell
         if cell is None or cell.closed:
             cell = self._resolve_cell()
         sender = _get_current_actor()
         system = self._system
-        cls = type(message)
         if (sender is None or sender.system is not system) and get_ident() != system.thread:
             return self._send_tell_from_thread(message, urgent, may_wait)
-        if sender is None:
-            envelope = system.envelopes.get(cls)
-            trace = _get_current_cause()
-            if trace is None and system.spans is not None:
-                trace = system.spans.current()
-        else:
-            envelope = sender.envelopes.get(cls)
-            trace = _get_current_cause()
-            if trace is None and sender.trace is not None:
-                trace = current.current_cause()
-        if envelope is None:
-            envelope = self._get_envelope(message, sender)
-        try:
-            body = system._encoders[cls](message)
-        except Exception:  # as in ``tell``
-            body = system.codec.encode(message)
+        envelope, trace, body = self._encode_message(message, sender)
         frame = (envelope, PLAIN if trace is None else encode_call((0, 0.0, trace)), body)
         if cell is None:
             cell = self._create_keyed_cell()
@@ -394,15 +383,6 @@ class Ref(Address, Generic[P]):
         if status == TOO_LARGE:
             return FrameTooLarge(*value)
         return Down(Ref(self._system, value[0]), *value[1:])
-
-    def _build_reply_mismatch_error(self, cls: type, body: bytes, error: Exception) -> Refused:
-        """The error to raise for a reply of the wrong type.
-
-        A reply of None is reported as unhandled, because a handler without a case for the message returns None.
-        """
-        if body == PLAIN:
-            return Refused(UNHANDLED, f"{self.path} gave no reply to {cls.__qualname__}")
-        return Refused("undecodable", f"{self.path} answered {cls.__qualname__} with something else: {error}")
 
     async def _wait_for_room(self, room: asyncio.Future[bool]) -> bool:
         """Wait for ``room`` in the mailbox of this actor or in a stream to it. Returns whether the message was taken.

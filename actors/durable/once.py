@@ -1,9 +1,13 @@
-"""Runs the handler of a durable actor at most once for each ID, and answers the repeats from the stored reply."""
+"""Runs the handler of a durable actor at most once for each ID, and answers the repeats from the stored reply.
+
+``IdState`` lists the states of an ID, and ``RESPONSES`` says what an ask gets in each state.
+"""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
+from enum import Enum, auto
 from typing import Any
 
 import msgspec
@@ -15,7 +19,7 @@ from actors._core.cell import Cell
 from actors._core.owned import ELSEWHERE, Later, start_task
 from actors.codec import UrgentFrame
 from actors.durable.digest import compute_digest
-from actors.durable.replies import ReplyRecord
+from actors.durable.replies import ReplyRecord, Running, Stashed
 from actors.durable.saver import StateSaver
 from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import wrap
@@ -24,6 +28,23 @@ from actors.errors import UNSUPPORTED, MailboxFull, Refused, StashFull
 REUSED = "id reused"
 UNKNOWN = "outcome unknown"
 FULL = "replies full"
+
+
+class IdState(Enum):
+    """What an actor knows about the ID of an ask."""
+
+    NEW = auto()
+    """The ID has no record, or its record has expired."""
+    RUNNING = auto()
+    """The handler has returned ``later``, and that task runs."""
+    STASHED = auto()
+    """The first ask is in the stash."""
+    UNSTASHED = auto()
+    """The first ask has left the stash."""
+    ANSWERED = auto()
+    """The record has a reply or a refusal."""
+    INTERRUPTED = auto()
+    """The handler has ended without a reply, and may have stored changes."""
 
 
 async def receive_once(cell: Cell, ask_id: str, message: Any) -> Any:
@@ -48,37 +69,37 @@ class IdentifiedAsk:
         self._replies = saver.require_replies()
         self._id = ask_id
         self._keep_seconds = keep_seconds
+        self._running = Running()
 
     async def receive(self, message: Any) -> Any:
-        replies, system = self._replies, self._cell.system
-        replies.remove_expired(system.clock.time())
-        digest = compute_digest(message, system.codec.encode_raw)
-        record = replies.records.get(self._id)
-        if record is None:
-            if replies.size >= replies.max_bytes:
-                text = f"{self._cell.path} keeps {replies.max_bytes} bytes of replies, each for keep_replies_seconds"
-                raise Refused(FULL, text)
-            replies.put(ReplyRecord(self._id, digest, system.clock.time() + self._keep_seconds))
-        elif record.digest != digest:
+        system = self._cell.system
+        self._replies.remove_expired(system.clock.time())
+        self._digest = compute_digest(message, system.codec.encode_raw)
+        if (record := self._replies.records.get(self._id)) is not None and record.digest != self._digest:
             raise Refused(REUSED, f"{self._cell.path} has had another message with the ID {self._id!r}")
-        elif self._id in replies.running:
-            return self._wait_for_first_ask()
-        elif self._id not in replies.stashed:
-            return self._repeat_reply(record)
-        elif any(frame is replies.stashed[self._id] for frame in self._cell.stash or ()):
-            return self._stash_repeat()
-        replies.stashed.pop(self._id, None)
-        return await self._run_first_ask(message)
+        return await RESPONSES[self._find_state(record)](self, message)
+
+    def _find_state(self, record: ReplyRecord | None) -> IdState:
+        if record is None:
+            return IdState.NEW
+        match self._replies.unfinished.get(self._id):
+            case Running():
+                return IdState.RUNNING
+            case Stashed(first):
+                is_in_stash = any(frame is first for frame in self._cell.stash or ())
+                return IdState.STASHED if is_in_stash else IdState.UNSTASHED
+        return IdState.INTERRUPTED if record.status is None else IdState.ANSWERED
 
     # Repeats
 
-    def _wait_for_first_ask(self) -> Any:
-        waiting, repeats = self._cell.system.asks.waiting, self._replies.running[self._id]
-        repeats[:] = [*(frame for frame in repeats if read_call(frame[1])[0] in waiting), self._frame]
+    async def _wait_for_first_ask(self, message: Any) -> Any:
+        waiting, running = self._cell.system.asks.waiting, self._replies.unfinished[self._id]
+        assert isinstance(running, Running)
+        running.repeats = [*(frame for frame in running.repeats if read_call(frame[1])[0] in waiting), self._frame]
         self._saver._release_asker(self._frame, read_call(self._frame[1])[0])
         return ELSEWHERE
 
-    def _stash_repeat(self) -> Any:
+    async def _stash_repeat(self, message: Any) -> Any:
         """Wait behind the first ask, and take its place if its asker leaves."""
         actor: Any = self._cell.actor
         try:
@@ -87,18 +108,23 @@ class IdentifiedAsk:
             self._cell.system.dead_letters.publish(self._cell.path, self._frame, "full")
         return ELSEWHERE
 
-    def _repeat_reply(self, record: ReplyRecord) -> Any:
-        status, body = record.status, record.body
-        if status is None:
-            text = f"{self._cell.path} has begun to handle the ask with the ID {self._id!r}, and has stored no reply"
-            status, body = REFUSED, self._encode_refusal(Refused(UNKNOWN, text))
-        self._saver.reply_when_stored(self._frame, status, body)
+    async def _repeat_reply(self, message: Any) -> Any:
+        record = self._replies.records[self._id]
+        assert record.status is not None
+        self._saver.reply_when_stored(self._frame, record.status, record.body)
+        return ELSEWHERE
+
+    async def _refuse_as_unknown(self, message: Any) -> Any:
+        text = f"{self._cell.path} has begun to handle the ask with the ID {self._id!r}, and has stored no reply"
+        self._saver.reply_when_stored(self._frame, REFUSED, self._encode_refusal(Refused(UNKNOWN, text)))
         return ELSEWHERE
 
     def _release_repeats(self, _: object = None) -> None:
         """Return the repeats to the mailbox, from which this instance or the key's next instance answers them."""
         cell = self._cell
-        for frame in reversed(self._replies.running.pop(self._id)):
+        if self._replies.unfinished.get(self._id) is self._running:
+            del self._replies.unfinished[self._id]
+        for frame in reversed(self._running.repeats):
             if cell.is_dead():
                 cell.system.dead_letters.publish(cell.path, frame, "stopped")
             else:
@@ -107,8 +133,16 @@ class IdentifiedAsk:
 
     # The first ask
 
-    async def _run_first_ask(self, message: Any) -> Any:
-        self._replies.running[self._id] = []
+    async def _add_record_and_run(self, message: Any) -> Any:
+        replies = self._replies
+        if replies.size >= replies.max_bytes:
+            text = f"{self._cell.path} keeps {replies.max_bytes} bytes of replies, each for keep_replies_seconds"
+            raise Refused(FULL, text)
+        replies.put(ReplyRecord(self._id, self._digest, self._cell.system.clock.time() + self._keep_seconds))
+        return await self._run(message)
+
+    async def _run(self, message: Any) -> Any:
+        self._replies.unfinished[self._id] = self._running
         task = None
         try:
             result = await self._saver.receive(message, self._run_handler)
@@ -130,7 +164,7 @@ class IdentifiedAsk:
             if self._id in self._replies.unsaved and not self._saver.has_unsaved_changes():
                 self._replies.remove(self._id)  # The ask has had no effect, so another instance may handle it.
             else:
-                self._replies.stashed[self._id] = self._frame
+                self._replies.unfinished[self._id] = Stashed(self._frame)
         return result
 
     async def _record_outcome(self, work: Awaitable[Any], refusals: tuple[type[Exception], ...]) -> Any:
@@ -154,3 +188,13 @@ class IdentifiedAsk:
 
     def _encode_refusal(self, refusal: Refused) -> bytes:
         return wrap(*encode_refusal(self._cell.system.codec.formats, refusal))
+
+
+RESPONSES: dict[IdState, Callable[[IdentifiedAsk, Any], Awaitable[Any]]] = {
+    IdState.NEW: IdentifiedAsk._add_record_and_run,
+    IdState.RUNNING: IdentifiedAsk._wait_for_first_ask,
+    IdState.STASHED: IdentifiedAsk._stash_repeat,
+    IdState.UNSTASHED: IdentifiedAsk._run,
+    IdState.ANSWERED: IdentifiedAsk._repeat_reply,
+    IdState.INTERRUPTED: IdentifiedAsk._refuse_as_unknown,
+}

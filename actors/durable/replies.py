@@ -7,8 +7,8 @@ events to each change, and removes them from what is loaded.
 - ``//replies`` has new and changed records. A stored snapshot is followed by one such event with all records.
 - ``//snapshot`` takes the place of a snapshot that is much smaller than the records, which it would have to repeat.
 
-Both have an extension type as their body. Versions up to 0.6.0 therefore refuse the state, whatever its class
-migrates, and cannot lose a reply.
+Both have an extension type as their body. A reader that does not know them therefore refuses the state, whatever its
+class migrates, and cannot lose a reply.
 """
 
 from __future__ import annotations
@@ -51,6 +51,19 @@ class ReplyRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
         return RECORD_BYTES + len(self.id.encode()) + len(self.body)
 
 
+class Running(msgspec.Struct):
+    """The handler of an ID runs, or its ``later`` task does."""
+
+    repeats: list[Frame] = []
+    """The asks that wait for it."""
+
+
+class Stashed(msgspec.Struct):
+    """The handler of an ID has stashed ``frame``, and runs again when an ask with that ID arrives."""
+
+    frame: Frame
+
+
 _decode_records = msgspec.msgpack.Decoder(list[ReplyRecord]).decode
 _decode_event = msgspec.msgpack.Decoder(tuple[str, msgspec.msgpack.Ext]).decode
 
@@ -66,24 +79,25 @@ class Replies:
         self.records: OrderedDict[str, ReplyRecord] = OrderedDict()
         """By ID, the oldest first."""
         self.unsaved: dict[str, ReplyRecord] = {}
-        self.running: dict[str, list[Frame]] = {}
-        """The IDs whose handler or ``later`` task runs, with the repeats that wait for it."""
-        self.stashed: dict[str, Frame] = {}
-        """The IDs whose handler runs again, with the ask that it has stashed."""
+        self.unfinished: dict[str, Running | Stashed] = {}
+        """The IDs that this instance has begun to handle."""
         self._event_count, self._appended_bytes = stored_events
         self._compaction_bytes = MIN_EVENT_BYTES  # the appended size at which a snapshot is due
         self._has_stored_records = False
 
     def put(self, record: ReplyRecord) -> None:
         """Add or replace a record, and include it in the next change."""
-        self.remove(record.id)
+        self._remove_record(record.id)
         self.records[record.id] = self.unsaved[record.id] = record
         self.size += record.size
 
     def remove(self, ask_id: str) -> None:
         """Forget a record that has expired or was never stored."""
+        self.unfinished.pop(ask_id, None)
+        self._remove_record(ask_id)
+
+    def _remove_record(self, ask_id: str) -> None:
         self.unsaved.pop(ask_id, None)
-        self.stashed.pop(ask_id, None)
         if (record := self.records.pop(ask_id, None)) is not None:
             self.size -= record.size
 
@@ -93,7 +107,7 @@ class Replies:
             record = next(iter(self.records.values()))
             if record.expires > now:
                 return
-            if record.id in self.running:
+            if isinstance(self.unfinished.get(record.id), Running):
                 self.records.move_to_end(record.id)
             else:
                 self.remove(record.id)

@@ -84,12 +84,7 @@ class RemoteRef(Ref[P]):
         peer = self._peer
         if peer is None or not peer.alive:
             peer = self._find_peer()
-        envelope = self._get_envelope(message, sender)
-        trace = current.current_cause()
-        if trace is None and sender is None and system.spans is not None:
-            trace = system.spans.current()
-        codec = system.codec
-        body = codec.encode(message)
+        envelope, trace, body = self._encode_message(message, sender)
         if peer is None and self._remoting.connector is None:
             self._report_undelivered((envelope, PLAIN, body))
             raise Down(self, DISCONNECTED, f"there is no connection to {self._node}")
@@ -98,7 +93,7 @@ class RemoteRef(Ref[P]):
         seconds, in_task = min(deadlines.seconds, MAX_WIRE_SECONDS), False
         in_handler = sender is not None and current.is_in_handler(sender)
         try:
-            encoded_trace = b"" if trace is None else codec.encode_raw(trace)
+            encoded_trace = b"" if trace is None else system.codec.encode_raw(trace)
             data = wire.encode_ask(urgent, self._encoded_path, envelope, encoded_trace, body, correlation, seconds)
             self._check_size(peer, message, data)
             if in_handler:
@@ -119,18 +114,10 @@ class RemoteRef(Ref[P]):
             system.asks.close(call)
             if (peer := peer or self._peer) is not None:
                 peer.asked.pop(correlation, None)
-        try:
-            if status == 0:
-                cls: Any = type(message)
-                try:
-                    reply: R = codec.get_reply_decoder(cls)(reply_body)
-                except UNREADABLE as decode_error:
-                    raise self._build_reply_mismatch_error(cls, reply_body, decode_error) from None
-                return reply
-            error = self._build_ask_error(status, reply_body, type(message).__qualname__, seconds)
-        except UNREADABLE as mismatch:
-            error = Refused("undecodable", f"{self._node} answered something else than expected: {mismatch}")
-        raise error
+        if status == 0:
+            reply: R = self._decode_reply(type(message), reply_body)
+            return reply
+        raise self._build_ask_error(status, reply_body, type(message).__qualname__, seconds)
 
     def _deliver_frame(self, frame: Frame, urgent: bool = False) -> asyncio.Future[bool] | bool:
         """Send an encoded frame on. The reply to an ask returns through this node."""
@@ -202,17 +189,7 @@ class RemoteRef(Ref[P]):
         peer = self._peer
         if peer is None or not peer.alive:
             peer = self._find_peer()
-        sender = current.actor.get()
-        system = self._system
-        table = system.envelopes if sender is None else sender.envelopes
-        envelope = table.get(type(message))
-        if envelope is None:
-            envelope = self._get_envelope(message, sender)
-        codec = system.codec
-        body = codec.encode(message)
-        trace = current.current_cause()
-        if trace is None and sender is None and system.spans is not None:
-            trace = system.spans.current()
+        envelope, trace, body = self._encode_message(message, current.actor.get())
         if peer is None:
             frame = (envelope, PLAIN if trace is None else encode_call((0, 0.0, trace)), body)
             if self._remoting.connector is not None:
@@ -221,7 +198,7 @@ class RemoteRef(Ref[P]):
                 return accepted
             self._report_undelivered((envelope, PLAIN, body))
             return False
-        encoded_trace = b"" if trace is None else codec.encode_raw(trace)
+        encoded_trace = b"" if trace is None else self._system.codec.encode_raw(trace)
         data = wire.encode_tell(urgent, self._encoded_path, envelope, encoded_trace, body)
         if len(data) > peer.frame_bytes:
             self._check_size(peer, message, data)
@@ -233,10 +210,13 @@ class RemoteRef(Ref[P]):
             raise FrameTooLarge(type(message).__qualname__, len(data), limit)
 
     def _build_ask_error(self, status: int, body: bytes, message: str, seconds: float) -> Exception:
-        if status == DOWN:
-            _, reason, text, restarting = self._system.codec.decode_value(body)
-            return Down(self, reason, text, restarting)
-        return super()._build_ask_error(status, body, message, seconds)
+        try:
+            if status == DOWN:
+                _, reason, text, restarting = self._system.codec.decode_value(body)
+                return Down(self, reason, text, restarting)
+            return super()._build_ask_error(status, body, message, seconds)
+        except UNREADABLE as mismatch:
+            return Refused("undecodable", f"{self._node} answered something else than expected: {mismatch}")
 
     def _find_peer(self) -> Peer | None:
         """The connected node, or the gateway, which relays to it; None without either."""
