@@ -1,8 +1,7 @@
-"""Reads a table from a CSV file as spreadsheets save it: in any usual encoding, with any usual delimiter."""
+"""Reads a table from a CSV file as spreadsheets save it, with any usual delimiter."""
 
 from __future__ import annotations
 
-import codecs
 import csv
 import gzip
 import io
@@ -15,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from itertools import compress, islice, pairwise
 from typing import TypeVar
 
+from orchestrator.api.files.syntax import FileSyntaxError, decode_text
 from orchestrator.bench.traces.cells import detect_decimal_mark
 from orchestrator.bench.traces.columns import Choice, Field, choose_columns, simplify_header
 from orchestrator.bench.traces.errors import TraceError
@@ -32,12 +32,6 @@ GZIP_SIGNATURE = b"\x1f\x8b"
 RULER = re.compile(r"^-+( -+)+ *\r?$", re.MULTILINE)
 """The line below the header of a table with columns of fixed width, as ``sacct`` prints it."""
 WORKBOOK_SIGNATURES = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
-ENCODINGS_BY_MARK = {
-    codecs.BOM_UTF32_LE: "utf-32",
-    codecs.BOM_UTF32_BE: "utf-32",
-    codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-}
 
 
 @dataclass(slots=True)
@@ -173,16 +167,12 @@ def _separate_fixed_columns(text: str) -> str:
 def _decode_text(content: bytes) -> str:
     if content.startswith(WORKBOOK_SIGNATURES):
         raise TraceError("expected CSV, found a workbook or an archive; save the sheet as CSV")
-    encoding = next((name for mark, name in ENCODINGS_BY_MARK.items() if content.startswith(mark)), "utf-8")
-    if encoding == "utf-8" and b"\0" in content[:2]:
-        encoding = "utf-16-be" if content[0] == 0 else "utf-16-le"
     try:
-        text = content.decode(encoding)
-    except UnicodeDecodeError:
-        # Numbers are the same in all Windows code pages, so a wrong guess affects only the names of pods.
-        text = content.removeprefix(codecs.BOM_UTF8).decode("cp1252", errors="replace")
+        text = decode_text(content)
+    except FileSyntaxError as error:
+        raise TraceError(f'{error} (in Excel, as "CSV UTF-8")') from None
     if "\0" in text:
-        raise TraceError("expected CSV, found binary data")
+        raise TraceError("expected CSV, found binary data or UTF-16 without a byte order mark; save the file as UTF-8")
     return re.sub("[\ufeff\u200b\x1a]", "", unicodedata.normalize("NFKC", text))
 
 

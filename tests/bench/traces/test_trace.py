@@ -18,10 +18,17 @@ def read_values(text, encoding="utf-8", **options):
     return [(pod.arrival, pod.duration, pod.requests) for pod in read_trace(text.encode(encoding), **options).pods]
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "cp1252"])
-def test_each_usual_encoding_is_read(encoding):
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
+def test_utf_8_and_each_encoding_with_a_byte_order_mark_are_read(encoding):
     assert read_values(PLAIN, encoding) == EXPECTED
     assert read_trace(PLAIN.encode(encoding)).pods[0].name == "café"
+
+
+@pytest.mark.parametrize("encoding", ["cp1252", "mac-roman", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("text", [PLAIN, PLAIN.replace("é", "e") + "# ü"])
+def test_any_other_encoding_is_refused_with_the_remedy(encoding, text):
+    with pytest.raises(TraceError, match="save the file as UTF-8"):
+        read_trace(text.encode(encoding))
 
 
 @pytest.mark.parametrize(

@@ -34,10 +34,8 @@ def compile_regex(pattern: str) -> Any:
     """Compiles a regular expression, with a cache. Raises EvaluationError."""
     if _ANY_BYTE.search(pattern):
         raise EvaluationError("error parsing regexp: invalid escape sequence: `\\C`")
-    try:
-        import re2
-    except ImportError:  # RE2 has no wheels for this platform
-        return _compile_with_python_re(pattern)
+    import re2  # Most commands and clusters need no pattern.
+
     options = re2.Options()
     options.log_errors = False
     try:
@@ -52,11 +50,9 @@ def compile_regex(pattern: str) -> Any:
 @bounded_cache(MAX_COMPILED)
 def make_regex_matcher(pattern: str) -> Callable[[str], bool]:
     """Returns a function that tells whether a text has a match. Raises EvaluationError."""
+    import re2
+
     search = compile_regex(pattern).search
-    try:
-        import re2
-    except ImportError:
-        return lambda text: search(text) is not None
     options = re2.Options()
     options.log_errors = False
     # An ``re2.Set`` does not compute match positions, which take most of the time of ``search``.
@@ -65,13 +61,6 @@ def make_regex_matcher(pattern: str) -> Callable[[str], bool]:
     pattern_set.Compile()
     find = pattern_set.Match
     return lambda text: find(text) is not None or search(text) is not None  # ``re2.Set`` can run out of memory
-
-
-def _compile_with_python_re(pattern: str) -> Any:
-    try:
-        return re.compile(pattern.replace(r"\z", r"\Z"))
-    except re.error as error:
-        raise EvaluationError(f"error parsing regexp: {error.msg}: `{pattern}`") from error
 
 
 def matches_regex(text: str, pattern: str) -> bool:
