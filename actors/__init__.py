@@ -9,7 +9,7 @@ The library is independent of ``orchestrator``, which is built on it. The number
   ``dead_letters``, ``encoding/`` (pydantic models, time zones, refusals and registered types), ``streamed/``
   (streamed replies).
 - Life cycle: ``supervision`` (child specs and strategies as data), ``exit`` (why an instance ended), ``timer``,
-  ``clock``, ``clock_jumps``.
+  ``clock``, ``clock_jumps``, ``delays`` (back-off).
 - ``_core/``: the private implementation, which runs handlers, and starts, restarts and stops actors.
 - Other processes and machines: ``remoting/``. State that outlives the process: ``durable/``.
 - Programs without an event loop: ``threaded/``.

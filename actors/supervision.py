@@ -21,6 +21,7 @@ from typing import (
 
 import msgspec
 
+from actors.delays import compute_delay
 from actors.encoding.annotations import read_signature
 from actors.exit import Exit
 from actors.mailbox import Mailbox
@@ -94,8 +95,7 @@ class Backoff(msgspec.Struct, frozen=True):
 
     def _compute_delay(self, attempt: int, source: random.Random) -> float:
         """The delay before consecutive restart number ``attempt``, counted from 0. ``source`` supplies the jitter."""
-        base = min(self.maximum, self.initial * self.factor ** min(attempt, 64))
-        return base * (1.0 + self.jitter * source.random())
+        return compute_delay(self.initial, self.maximum, attempt, self.factor) * (1.0 + self.jitter * source.random())
 
 
 class Intensity(msgspec.Struct, frozen=True):

@@ -13,7 +13,8 @@ packages that follow it here:
 - ``apimachinery`` (what all kinds share), ``version``,
   ``extras`` (the command that installs an optional feature), ``private_files`` (files that hold credentials),
   ``health`` (background work that keeps failing), ``occurrences`` (what a daemon logs for its operator),
-  ``callbacks`` (checks the results of users' functions), ``terminal`` (text tables and escaping)
+  ``callbacks`` (checks the results of users' functions), ``terminal`` (text tables and escaping),
+  ``process_status`` (reads /proc)
 
 ARCHITECTURE.md follows a request through the packages.
 """

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import os
 import stat
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import BinaryIO
 
 FILE_MODE = 0o600
 DIRECTORY_MODE = 0o700
@@ -50,21 +52,36 @@ def write_private_file(path: Path, data: bytes, *, mode: int = FILE_MODE) -> Non
 
     If root writes the file, it keeps the owner of the file that it replaces.
     """
-    draft = path.with_name(path.name + ".part")
+    with replace_file(path, mode=mode) as file:
+        if path.exists() and hasattr(os, "geteuid") and os.geteuid() == 0:
+            owner = path.stat()
+            with suppress(OSError):  # The owner may be unknown in this user namespace.
+                os.fchown(file.fileno(), owner.st_uid, owner.st_gid)
+        file.write(data)
+
+
+@contextmanager
+def replace_file(
+    path: Path, *, mode: int = FILE_MODE, sync: bool = True, draft: Path | None = None
+) -> Iterator[BinaryIO]:
+    """Yield a new file that takes the place of ``path`` if the block succeeds. With ``sync``, it survives a power cut.
+
+    Until then the file is ``draft``, by default ``path`` with the suffix ``.part``. Concurrent writers need their own.
+    """
+    draft = draft or path.with_name(path.name + ".part")
     draft.unlink(missing_ok=True)
     try:
-        with open(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb") as file:
-            if path.exists() and hasattr(os, "geteuid") and os.geteuid() == 0:
-                owner = path.stat()
-                with suppress(OSError):  # The owner may be unknown in this user namespace.
-                    os.fchown(file.fileno(), owner.st_uid, owner.st_gid)
-            file.write(data)
-            file.flush()
-            os.fsync(file.fileno())
+        with open(draft, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
+            yield file
+            if sync:
+                file.flush()
+                os.fsync(file.fileno())
         draft.replace(path)
     finally:
         draft.unlink(missing_ok=True)
-    sync_directory(path.parent)
+    if sync:
+        with suppress(PermissionError):  # The user may be allowed to add files, but not to read the directory.
+            sync_directory(path.parent)
 
 
 def sync_directory(path: Path) -> None:

@@ -15,6 +15,7 @@ import ssl
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from actors.delays import compute_delay
 from actors.remoting.network import Listener, ProtocolFactory
 
 RESEND_SECONDS = 0.2
@@ -93,7 +94,7 @@ class MemoryNetwork:
         loop = asyncio.get_running_loop()
         assert end.other is not None, "packets are sent on connections"
         if self.cut(end.host, end.other.host) or self.random.random() < self.loss:
-            wait = min(RESEND_SECONDS * 2**attempt, MAX_RESEND_SECONDS)
+            wait = compute_delay(RESEND_SECONDS, MAX_RESEND_SECONDS, attempt)
             timer = loop.call_later(wait, self._resend_packet, end, arrive, attempt + 1)
             self._resends.setdefault(end, {})[arrive] = timer
             return
@@ -126,7 +127,7 @@ class MemoryHost:
             await asyncio.sleep(network.random.uniform(*network.delay))
             listener = network.listeners.get(address)
             if listener is not None and network.cut(self.name, listener[0]):
-                await asyncio.sleep(min(RESEND_SECONDS * 2**attempt, MAX_RESEND_SECONDS))
+                await asyncio.sleep(compute_delay(RESEND_SECONDS, MAX_RESEND_SECONDS, attempt))
                 attempt += 1
                 continue
             if listener is None:

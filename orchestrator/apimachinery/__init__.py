@@ -13,7 +13,7 @@ Reading order:
 - Validation: ``quoting`` (Go's ``%q``), ``field`` (paths and field errors), ``status_error`` and ``errors``
   (``Status``), ``names``, ``addresses`` (IP addresses), ``meta`` (ObjectMeta).
 - Values: ``timestamps``, ``durations``, ``quantity``, ``selectors``, ``field_selectors``, ``node_terms`` (node
-  selectors), ``jsonpath``, ``conditions`` (lists of status conditions).
+  selectors), ``jsonpath``, ``conditions`` (lists of status conditions), ``architectures``.
 - Indexes: ``label_indexes`` (from a selector to objects, and from labels to selectors).
 - Templates in Go's language: ``gotemplate/``.
 - Changes: ``shapes`` (type information), ``patch/`` (three patch formats), ``managed_fields/`` (server-side apply).

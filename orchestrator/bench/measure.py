@@ -30,6 +30,7 @@ from orchestrator.cluster.profiling.sampler import CAN_SAMPLE_CPU
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.daemon.memory.large_pages import read_peak_resident_bytes, resident_bytes
 from orchestrator.daemon.memory.policy import DEDICATED
+from orchestrator.process_status import SYSTEM_TICKS, USER_TICKS, read_status_fields
 from orchestrator.store.protocol import Range, StatusReply, StoreStatus
 
 PODS_PREFIX = "core/pods/"
@@ -251,9 +252,9 @@ def _read_child_cpu_seconds() -> dict[int, float]:
     for children in Path("/proc/self/task").glob("*/children"):
         with suppress(OSError):  # A thread or a process may have ended.
             for process in map(int, children.read_text().split()):
-                with suppress(OSError):
-                    fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
-                    seconds_by_pid[process] = (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+                if fields := read_status_fields(process):
+                    ticks = int(fields[USER_TICKS]) + int(fields[SYSTEM_TICKS])
+                    seconds_by_pid[process] = ticks / os.sysconf("SC_CLK_TCK")
     return seconds_by_pid
 
 

@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 
 import msgspec
 
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cli import last_start
 from orchestrator.cli.background import launch_daemon, wait_for_starting_daemon
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
@@ -81,7 +82,7 @@ def parse_server_url(text: str) -> str:
         raise argparse.ArgumentTypeError(f"expected https://HOST:PORT, found {text!r}") from error
     if parts.scheme != "https" or not parts.hostname or parts.path.strip("/"):
         raise argparse.ArgumentTypeError(f"expected https://HOST:PORT, found {text!r}")
-    host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
+    host = format_url_host(parts.hostname)
     return f"https://{host}:{port}"
 
 

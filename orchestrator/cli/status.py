@@ -19,6 +19,7 @@ from orchestrator.cli.show.problems import PROBLEMS_PATH, summarize_problems
 from orchestrator.cli.status_view import DEGRADED, HEALTHY, Object, lacks_majority, render_status
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.daemon import datadir, named_clusters
+from orchestrator.process_status import read_status_fields
 
 STATUS_PATH = "/podium/v1/status"
 
@@ -143,10 +144,7 @@ def list_recorded_degradations(
 
 def is_suspended(pid: int) -> bool:
     """Whether a signal, such as that of Ctrl-Z, has stopped the process. False on a system without /proc."""
-    try:
-        return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b") ")[2].startswith(b"T")
-    except OSError:
-        return False
+    return read_status_fields(pid)[:1] == [b"T"]
 
 
 def find_running_daemon(contents: datadir.DataDirContents) -> tuple[Path, datadir.DaemonRecord]:

@@ -25,6 +25,7 @@ from pathlib import PurePath
 from types import TracebackType
 
 from actors import ActorError, Context
+from actors.delays import iterate_delays
 from actors.errors import Unpackable
 from actors.log import Log
 from orchestrator.client.errors import TransportError
@@ -150,12 +151,10 @@ class ObjectBoundary:
         return is_new
 
     async def _request_retries(self, key: str, suspension: Suspension) -> None:
-        seconds = FIRST_RETRY_SECONDS
-        while True:
+        for seconds in iterate_delays(FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS):
             await self._context.clock.sleep(seconds)
             suspension.is_event_due = True
             self._retry(key)
-            seconds = min(2 * seconds, MAX_RETRY_SECONDS)
 
     def _forget_if_current(self, key: str, suspension: Suspension) -> None:
         """The task of the retries ends with the actor's instance. The next instance finds the failure for itself."""

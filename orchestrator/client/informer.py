@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from actors import Tell
+from actors.delays import compute_delay
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.interned import intern_revision
@@ -49,7 +50,7 @@ class Informer(Reflector):
         self._progress_requested = False
         """Whether a progress frame was requested and no frame has arrived since."""
         self._flush_scheduled = False
-        self._flush_retry_delay = RETRY_FLUSH_SECONDS
+        self._flush_retries = 0
         self._sync_waiters: list[asyncio.Future[int]] = []
 
     async def receive(self, message: InformerRequest | RetryFlush | ReflectorMessage) -> Any:
@@ -126,11 +127,12 @@ class Informer(Reflector):
 
     def _flush_notifications(self) -> None:
         if self._subscriptions.flush():
-            self._flush_retry_delay = RETRY_FLUSH_SECONDS
+            self._flush_retries = 0
         elif not self._flush_scheduled:
             self._flush_scheduled = True
-            self.context.send_after(self._flush_retry_delay, RetryFlush())
-            self._flush_retry_delay = min(self._flush_retry_delay * 2, RETRY_FLUSH_MAX_SECONDS)
+            delay = compute_delay(RETRY_FLUSH_SECONDS, RETRY_FLUSH_MAX_SECONDS, self._flush_retries)
+            self.context.send_after(delay, RetryFlush())
+            self._flush_retries += 1
 
     async def _wait_until_synced(self) -> int:
         if not self._cache.synced:

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple, assert_never
 from msgspec.structs import replace
 
 from actors import Actor, Down, ReceiveTimeout, Tell
+from actors.delays import compute_delay
 from actors.exit import Exit
 from actors.remoting.errors import DISCONNECTED
 from orchestrator.apimachinery.errors import StatusError
@@ -258,7 +259,7 @@ class Reflector(Actor):
 
     def _next_watch_backoff(self) -> float:
         """Seconds to wait after one more failure in a row."""
-        delay = min(BACKOFF_FIRST_SECONDS * 2.0 ** min(self._failures, 20), self.backoff_max_seconds)
+        delay = compute_delay(BACKOFF_FIRST_SECONDS, self.backoff_max_seconds, self._failures)
         self._failures += 1
         jitter: float = self.context.random.random()
         return delay * (0.5 + jitter / 2)

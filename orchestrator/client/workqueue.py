@@ -11,6 +11,7 @@ from typing import Any, Protocol
 
 import msgspec
 
+from actors.delays import compute_delay
 from orchestrator.client.metrics.components import Histogram
 
 MAX_KEYS = 1_000_000
@@ -136,8 +137,8 @@ class WorkQueue:
         failures, since = self._failures.get(key, (0, now))
         self._failures[key] = (failures + 1, since)
         self._retried += 1
-        doubled_seconds = BACKOFF_FIRST_SECONDS * 2.0 ** min(failures, 40)
-        seconds = min(doubled_seconds, BACKOFF_FIRST_SECONDS + (now - since), BACKOFF_MAX_SECONDS)
+        limit = min(BACKOFF_FIRST_SECONDS + (now - since), BACKOFF_MAX_SECONDS)
+        seconds = compute_delay(BACKOFF_FIRST_SECONDS, limit, failures)
         self.add_after(key, seconds, causes)
         return seconds
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.apimachinery.addresses import parse_address_pool, parse_networks
+from orchestrator.apimachinery.addresses import format_url_host, parse_address_pool, parse_networks
 from orchestrator.cluster.backup_policy import BackupPolicy, parse_backup_policy
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.etcd_settings import format_etcd_settings, parse_etcd_settings
@@ -535,7 +535,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
     """The document from which ``settings`` recreates ``config`` in another process, except ``kernel``."""
     optional = {
         "dataDir": config.data_dir and str(config.data_dir.expanduser().absolute()),
-        "listen": config.listen and f"{f'[{host}]' if ':' in (host := config.listen[0]) else host}:{config.listen[1]}",
+        "listen": config.listen and f"{format_url_host(config.listen[0])}:{config.listen[1]}",
         "podCIDR": config.pod_cidr,
         "clusterCIDR": config.cluster_cidr,
         "nodeIP": "" if config.node_name else config.node_address,

@@ -16,7 +16,8 @@ from typing import Any
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.host.directories import default_data_dir as default_data_dir
 from orchestrator.daemon.progress import format_duration
-from orchestrator.private_files import open_private_file, restrict_to_owner
+from orchestrator.private_files import replace_file, restrict_to_owner
+from orchestrator.process_status import START_TICKS, STATE, read_status_fields
 
 LOG_FILE = "store/log.sqlite"
 REMOVED_STORE = "store.removed"
@@ -114,12 +115,10 @@ def record_path(data_dir: Path) -> Path:
 
 def write_record(data_dir: Path, record: DaemonRecord) -> None:
     path = record_path(data_dir)
-    temp_path = path.with_suffix(".tmp")
     data = json.dumps(asdict(record)).encode()
     try:
-        with open(temp_path, "wb", opener=open_private_file) as draft:
+        with replace_file(path, draft=path.with_suffix(".tmp"), sync=False) as draft:
             draft.write(data)
-        temp_path.replace(path)
     except OSError:
         if not path.exists():
             raise
@@ -179,12 +178,9 @@ def register_process(data_dir: Path) -> Iterator[None]:
 
 def process_start_ticks(pid: int) -> int | None:
     """The start time of a process in clock ticks since boot (field 22 of /proc/PID/stat); None if it has ended."""
-    try:
-        stat = Path(f"/proc/{pid}/stat").read_bytes()
-    except OSError:
-        return None if _has_proc() else _read_start_time_with_ps(pid)
-    fields = stat[stat.rindex(b")") + 2 :].split()
-    return None if fields[0] == b"Z" else int(fields[19])
+    if fields := read_status_fields(pid):
+        return None if fields[STATE] == b"Z" else int(fields[START_TICKS])
+    return None if _has_proc() else _read_start_time_with_ps(pid)
 
 
 def _has_proc() -> bool:

@@ -16,6 +16,7 @@ from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
 from operator import attrgetter
 
+from actors.delays import compute_delay
 from orchestrator.scheduler.constraints.label_index import AnchorIndex
 from orchestrator.scheduler.constraints.terms import NamespaceLabels
 from orchestrator.scheduler.hints import ClusterEvent, event_may_help
@@ -263,7 +264,7 @@ class SchedulingQueue:
     def _backoff_until(self, pod: QueuedPod) -> float:
         if not pod.attempts:
             return 0.0
-        return pod.last_attempt + min(self._first_seconds * 2.0 ** min(pod.attempts - 1, 30), self._max_seconds)
+        return pod.last_attempt + compute_delay(self._first_seconds, self._max_seconds, pod.attempts - 1)
 
     def _requeue_pod(self, pod: QueuedPod, now: float, early: bool) -> None:
         if self._backoff_until(pod) <= now:

@@ -14,7 +14,7 @@ from struct import Struct
 from typing import BinaryIO
 from zlib import crc32
 
-from orchestrator.private_files import open_private_file, sync_directory
+from orchestrator.private_files import replace_file
 
 MAGIC = b"podium-snapshot\x01"
 END_MARKER = 0xFFFFFFFF
@@ -53,18 +53,8 @@ def frame_chunks(chunks: Iterable[bytes]) -> Iterator[bytes]:
 
 def write_snapshot_file(path: str | os.PathLike[str], segments: Iterable[bytes]) -> int:
     """Writes the output of ``frame_chunks`` durably and returns its size. The file is named only once complete."""
-    target = Path(path)
-    draft = target.with_name(target.name + ".part")
-    size = 0
-    draft.unlink(missing_ok=True)
-    with open(draft, "xb", opener=open_private_file) as file:
-        for segment in segments:
-            size += file.write(segment)
-        file.flush()
-        os.fsync(file.fileno())
-    draft.replace(target)
-    sync_directory(target.parent)
-    return size
+    with replace_file(Path(path)) as file:
+        return sum(map(file.write, segments))
 
 
 def verify_snapshot_file(path: str | os.PathLike[str]) -> int:

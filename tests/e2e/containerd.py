@@ -135,14 +135,17 @@ def _get_bridge_name(folder: Path) -> str:
 
 async def add_image(socket: Path, name: str, **settings: object) -> None:
     """Store busybox under this name, with ``settings`` such as ``User``."""
+    from orchestrator.apimachinery.architectures import name_architecture
     from orchestrator.kubelet.runtime.cri.client import CriClient
-    from orchestrator.kubelet.runtime.cri.containerd import ARCHITECTURES, import_image
+    from orchestrator.kubelet.runtime.cri.containerd import import_image
     from orchestrator.kubelet.runtime.cri.oci import single_layer_image
 
     client = CriClient(socket)
     common = {"Env": ["PATH=/bin"], "Cmd": ["sh"]}
     await import_image(
-        client, name, single_layer_image(build_busybox_archive(), ARCHITECTURES[platform.machine()], common | settings)
+        client,
+        name,
+        single_layer_image(build_busybox_archive(), name_architecture(platform.machine()), common | settings),
     )
     client.close()
 

@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from multidict import CIMultiDict
 
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apiserver.admission.webhooks.client import new_tls_context
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.aggregation.definition import AggregatedServer
@@ -61,7 +62,7 @@ def _build_tls_context(authorities: bytes, insecure: bool, credentials: bytes) -
 def format_server_url(address: tuple[str, int]) -> str:
     """The URL of a server at a host and port."""
     host, port = address
-    return f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
+    return f"https://{format_url_host(host)}:{port}"
 
 
 async def fetch_as_user(

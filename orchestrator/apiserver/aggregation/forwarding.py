@@ -7,6 +7,7 @@ from yarl import URL
 
 from actors import Actor
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.aggregation.connections import set_identity_headers, tls_context
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
@@ -31,7 +32,7 @@ async def forward_to_aggregated_server(
     cannot be reached."""
     server = location.server
     assert server is not None
-    host = f"[{location.host}]" if ":" in location.host else location.host
+    host = format_url_host(location.host)
     url = URL(f"https://{host}:{location.port}{request.rel_url.raw_path_qs}", encoded=True)
     headers = set_identity_headers(
         build_backend_headers(request.headers, request.remote or "", {"Host": server.host}), identity

@@ -9,6 +9,7 @@ from __future__ import annotations
 import orjson
 from aiohttp import web
 
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.client.nodes.joining import ClusterInfo
@@ -20,7 +21,7 @@ async def serve_cluster_info(exchange: Exchange) -> web.Response:
 
 
 def build_cluster_info(config: ServerConfig) -> dict[str, object]:
-    host = f"[{config.advertise_address}]" if ":" in config.advertise_address else config.advertise_address
+    host = format_url_host(config.advertise_address)
     cluster_id, incarnation = config.read_identity()
     return ClusterInfo(
         id=cluster_id,

@@ -17,6 +17,7 @@ from yarl import URL
 
 from actors import Actor
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apiserver.admission.webhooks.client import describe_call_error
 from orchestrator.apiserver.frontend_messages import Backend
 from orchestrator.apiserver.streaming.addresses import UNREACHABLE
@@ -42,7 +43,7 @@ async def forward_to_backend(
 
     Raises ServiceUnavailable if the backend cannot be reached.
     """
-    host = f"[{backend.host}]" if ":" in backend.host else backend.host
+    host = format_url_host(backend.host)
     default = 443 if backend.scheme == "https" else 80
     authority = host if backend.port == default else f"{host}:{backend.port}"
     path = normalize_path(rest)

@@ -15,6 +15,7 @@ from actors.patterns.tasks import RequestTasks
 from orchestrator.bench.burner.operator_logs import read_last_lines
 from orchestrator.bench.child_process import ChildProcess
 from orchestrator.bench.failure import BenchmarkError
+from orchestrator.process_status import read_status_fields
 
 STOP_SECONDS = 10.0
 """How long a process may take to exit before it is killed."""
@@ -24,11 +25,10 @@ MAX_START_POLLS = 1200
 """A process that is still busy after a minute counts as started."""
 
 
-def read_process_tree(pid: int) -> dict[int, list[str]]:
+def read_process_tree(pid: int) -> dict[int, list[bytes]]:
     """The fields of ``/proc/PID/stat`` after the name, for a process and its descendants."""
-    tree = {}
+    tree = {pid: fields} if (fields := read_status_fields(pid)) else {}
     with suppress(OSError):
-        tree[pid] = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         for children in Path(f"/proc/{pid}/task").glob("*/children"):
             with suppress(OSError):
                 for child in children.read_text().split():
@@ -59,7 +59,7 @@ async def wait_until_idle(pid: int) -> None:
     idle_polls = 0
     for _ in range(MAX_START_POLLS):
         await asyncio.sleep(IDLE_POLL_SECONDS)
-        idle_polls = 0 if any(fields[0] in "RD" for fields in read_process_tree(pid).values()) else idle_polls + 1
+        idle_polls = 0 if any(fields[0] in b"RD" for fields in read_process_tree(pid).values()) else idle_polls + 1
         if idle_polls == IDLE_POLLS:
             return
 

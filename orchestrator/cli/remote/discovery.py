@@ -14,7 +14,7 @@ import msgspec
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.cli.remote.resource import DiscoveredResource
-from orchestrator.private_files import create_private_directory
+from orchestrator.private_files import create_private_directory, replace_file
 
 Object = dict[str, Any]
 CACHE_SECONDS = 600.0
@@ -127,8 +127,8 @@ class Discovery:
         draft = self._file.with_suffix(f".{os.getpid()}")
         try:
             create_private_directory(self._file.parent)
-            draft.write_bytes(msgspec.json.encode(resources))
-            draft.replace(self._file)
+            with replace_file(self._file, draft=draft, sync=False) as file:
+                file.write(msgspec.json.encode(resources))
         except OSError:
             return
 

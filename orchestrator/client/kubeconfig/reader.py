@@ -12,6 +12,7 @@ from urllib.parse import quote, urlsplit
 
 import msgspec
 
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig.access import ClusterAccess
 from orchestrator.client.kubeconfig.files import expect_type, list_kubeconfig_paths, merge_kubeconfigs
@@ -89,7 +90,7 @@ def load_in_cluster_config(folder: Path = IN_CLUSTER, environment: Mapping[str, 
     host, port = variables.get("KUBERNETES_SERVICE_HOST", ""), variables.get("KUBERNETES_SERVICE_PORT", "443")
     if not host or not (folder / "token").exists():
         raise KubeconfigError(str(folder), "KUBERNETES_SERVICE_HOST and a mounted token", "neither: not in a pod")
-    host = f"[{host}]" if ":" in host else host
+    host = format_url_host(host)
     return ClusterAccess(
         server=f"https://{host}:{port}",
         namespace=(folder / "namespace").read_text().strip(),

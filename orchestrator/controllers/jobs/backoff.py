@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from actors.delays import compute_delay
 from orchestrator.client.view import View
 from orchestrator.controllers.jobs.accounting import PodTally
 from orchestrator.controllers.jobs.members import JobMembers
@@ -37,7 +38,7 @@ class JobBackoff(msgspec.Struct, frozen=True):
 
 
 def compute_backoff(count: int) -> float:
-    return min(BASE_SECONDS * 2.0 ** min(count - 1, 30), MAX_SECONDS) if count > 0 else 0.0
+    return compute_delay(BASE_SECONDS, MAX_SECONDS, count - 1) if count > 0 else 0.0
 
 
 def update_backoff(previous: JobBackoff, pod_tally: PodTally, now: float) -> JobBackoff:

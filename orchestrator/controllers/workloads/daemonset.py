@@ -14,6 +14,7 @@ from typing import Any, ClassVar
 
 import msgspec
 
+from actors.delays import compute_delay
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import SelectorError, from_label_selector
 from orchestrator.client.kinds import CONTROLLERREVISIONS, DAEMONSETS, NODES, PODS
@@ -168,7 +169,7 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
         backoff_key = (owner.uid, owner.generation), node
         previous = self._backoffs.pop(backoff_key, None)
         fresh = previous is None or now > previous.until + MAX_BACKOFF_SECONDS
-        delay = BACKOFF_SECONDS if fresh or previous is None else min(previous.delay * 2, MAX_BACKOFF_SECONDS)
+        delay = BACKOFF_SECONDS if fresh or previous is None else compute_delay(previous.delay, MAX_BACKOFF_SECONDS, 1)
         self._backoffs[backoff_key] = NodeBackoff(delay, now + delay)
         while len(self._backoffs) > MAX_BACKOFFS:
             del self._backoffs[next(iter(self._backoffs))]

@@ -15,6 +15,7 @@ from pathlib import Path
 import msgspec
 
 from actors import Actor, Ask, Tell
+from actors.delays import compute_delay
 from orchestrator.api.files.manifests import InvalidManifest, Manifest
 from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.apimachinery import errors
@@ -60,7 +61,7 @@ class FileState:
     pending: list[Manifest] = field(default_factory=list)
     """The objects of this version that have not been applied yet."""
     problems: list[str] = field(default_factory=list)
-    retry_seconds: float = SCAN_SECONDS
+    attempts: int = 0
     next_attempt: float = 0.0
 
 
@@ -150,8 +151,9 @@ class ManifestApplier(Actor):
         outcomes = [(manifest, await self._apply_manifest(manifest)) for manifest in state.pending]
         state.pending = [manifest for manifest, problem in outcomes if problem]
         self._report_problems(state, [problem for _, problem in outcomes if problem])
-        state.next_attempt = self.context.clock.monotonic() + state.retry_seconds
-        state.retry_seconds = min(2 * state.retry_seconds, MAX_RETRY_SECONDS)
+        delay = compute_delay(SCAN_SECONDS, MAX_RETRY_SECONDS, state.attempts)
+        state.next_attempt = self.context.clock.monotonic() + delay
+        state.attempts += 1
         if not state.pending:
             self.context.log.info("a manifest was applied", path=str(path))
             self._recorder.event(EVENT_SUBJECT, NORMAL, "ManifestApplied", f"applied {path}")

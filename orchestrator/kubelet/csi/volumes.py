@@ -15,6 +15,7 @@ from typing import Any
 from weakref import WeakValueDictionary
 
 from actors import Clock
+from actors.delays import iterate_delays
 from actors.log import Log
 from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery.encoded import Object
@@ -435,7 +436,7 @@ class CsiVolumes:
                 raise RuntimeFailure("FailedUnmount", text)
 
     async def _unmount_with_retries(self, uid: str) -> None:
-        delay = 0.5
+        delays = iterate_delays(0.5, MAX_RETRY_SECONDS)
         while volumes := dict(self._ledger.pods.get(uid, {})):
             for name, mounted in volumes.items():
                 try:
@@ -451,8 +452,7 @@ class CsiVolumes:
                     UNMOUNTING.report_success(subject=mounted.target)
                     self._unmount_errors.pop(mounted.target, None)
             if uid in self._ledger.pods:
-                await self._clock.sleep(delay)
-                delay = min(2 * delay, MAX_RETRY_SECONDS)
+                await self._clock.sleep(next(delays))
         if not await self._try_report_volumes_in_use() and not self._is_report_pending:
             self._is_report_pending = True
             self._tasks.start(self._retry_volumes_in_use(), "CSI volumes in use")

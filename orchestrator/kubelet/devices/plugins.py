@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from actors.delays import iterate_delays
 from actors.log import Log
 from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery.encoded import Object
@@ -187,10 +188,9 @@ class DevicePlugins:
         # send their updates to the wrong list.
         checking = self._tasks.start(self._check_periodically(connection, subject), f"device plugin {resource}")
         try:
-            delay = REOPEN_SECONDS
+            delays = iterate_delays(REOPEN_SECONDS, CHECK_SECONDS)
             while await self._read_device_lists(registration, connection):
-                await asyncio.sleep(delay)
-                delay = min(2 * delay, CHECK_SECONDS)
+                await asyncio.sleep(next(delays))
                 if not await asyncio.to_thread(path.is_socket):
                     break
         finally:

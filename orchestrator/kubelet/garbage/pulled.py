@@ -15,6 +15,7 @@ from orchestrator.kubelet.images.pull_records import PullRecords
 from orchestrator.kubelet.runtime.docker.mirrors import qualify_image_name
 from orchestrator.kubelet.runtime.pulling import get_repository
 from orchestrator.kubelet.state_file import STATE_WRITING
+from orchestrator.private_files import replace_file
 
 PULL_RECORDS_FILE = "image_pull_records.json"
 
@@ -73,10 +74,9 @@ class PulledImages:
 
     def save(self) -> None:
         """Write the file. A failure is only reported, because image deletion must continue when the disk is full."""
-        temp_path = self._file.with_suffix(".tmp")
         try:
-            temp_path.write_bytes(msgspec.json.encode(self.entries))
-            temp_path.replace(self._file)
+            with replace_file(self._file, sync=False) as file:
+                file.write(msgspec.json.encode(self.entries))
         except OSError as failure:
             log.warning("the list of pulled images was not saved", file=str(self._file), reason=str(failure))
             STATE_WRITING.report_failure(failure, subject=str(self._file))

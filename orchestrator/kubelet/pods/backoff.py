@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
+from actors.delays import compute_delay
+
 INITIAL_SECONDS = 10.0
 MAX_SECONDS = 300.0
 RESET_SECONDS = 600.0
@@ -23,7 +25,7 @@ def increase_backoff(backoff: Backoff, now: float, max_seconds: float = MAX_SECO
     """The back-off after one more failure or restart."""
     if backoff.seconds == 0.0 or now - backoff.updated > RESET_SECONDS:
         return Backoff(min(INITIAL_SECONDS, max_seconds), now)
-    return Backoff(min(backoff.seconds * 2, max_seconds), now)
+    return Backoff(compute_delay(backoff.seconds, max_seconds, 1), now)
 
 
 def next_attempt_time(backoff: Backoff, failed_at: float) -> float:

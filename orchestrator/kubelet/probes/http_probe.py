@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import quote
 
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.kubelet.pods.pod import HttpGet
 from orchestrator.kubelet.probes.prober import ProbeResult
 from orchestrator.version import DEFAULT_MINOR
@@ -60,7 +61,7 @@ async def probe_http(get: HttpGet, port: int, ip: str) -> ProbeResult:
 
 
 def _join_host_port(host: str, port: int) -> str:
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return f"{format_url_host(host)}:{port}"
 
 
 def explain_connect_error(error: OSError, host: str, port: int) -> str:

@@ -17,6 +17,7 @@ import msgspec
 
 from actors import Refused
 from actors.remoting.reloading import ReloadingContext
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.http.client_response import LosslessResponse
@@ -38,7 +39,7 @@ class KubeletEndpoint(msgspec.Struct, frozen=True):
     authority: str
 
     def url(self, path: str) -> str:
-        host = f"[{self.host}]" if ":" in self.host else self.host
+        host = format_url_host(self.host)
         return f"https://{host}:{self.port}/{path}"
 
 

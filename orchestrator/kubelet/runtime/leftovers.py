@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping
 
+from actors.delays import iterate_delays
 from actors.patterns.tasks import BackgroundTasks
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
@@ -34,8 +35,7 @@ async def remove_leftovers(
     remaining, finished = dict(names), asyncio.Event()
 
     async def remove_with_retries() -> None:
-        delay = FIRST_DELAY_SECONDS
-        while True:
+        for delay in iterate_delays(FIRST_DELAY_SECONDS, LAST_DELAY_SECONDS):
             for container_id, name in list(remaining.items()):
                 try:
                     with contextlib.suppress(NoSuchContainer):
@@ -46,9 +46,9 @@ async def remove_leftovers(
                     LEFTOVER_REMOVAL.report_success(subject=name)
                     del remaining[container_id]
             if not remaining:
-                return finished.set()
+                finished.set()
+                return
             await asyncio.sleep(delay)
-            delay = min(2 * delay, LAST_DELAY_SECONDS)
 
     if remaining:
         tasks.start(remove_with_retries(), "leftover containers")

@@ -12,6 +12,7 @@ from typing import Protocol
 import msgspec
 
 from actors.log import Log
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.csi.root import KubeletRoot
@@ -46,7 +47,7 @@ class NfsExport(msgspec.Struct, frozen=True):
 
     @property
     def device(self) -> str:
-        server = f"[{self.server}]" if ":" in self.server else self.server
+        server = format_url_host(self.server)
         return f"{server}:{self.path}"
 
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 
 from actors import Context
+from actors.delays import iterate_delays
 from orchestrator.client.cache import Cache
 from orchestrator.client.client import Client
 from orchestrator.client.informers import Informers
@@ -73,11 +74,10 @@ class DeviceFeed:
         self._mark_all_changed()
 
     async def _wait_until(self, condition: Callable[[], bool]) -> None:
-        delay = POLL_SECONDS
+        delays = iterate_delays(POLL_SECONDS, POLL_MAX_SECONDS)
         while not condition():
             self._informers.request_progress(RESOURCECLAIMS)
-            await self._context.clock.sleep(delay)
-            delay = min(2 * delay, POLL_MAX_SECONDS)
+            await self._context.clock.sleep(next(delays))
 
     def _mark_all_changed(self) -> None:
         """Marks every cached object as changed, because its notification may still be in the mailbox."""

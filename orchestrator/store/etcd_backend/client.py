@@ -17,6 +17,7 @@ import aiohttp
 import msgspec
 import orjson
 
+from actors.delays import compute_delay
 from actors.log import Log
 from orchestrator.http.grpc_client import NOT_PROCESSED, OK, GrpcCall, GrpcConnection, open_grpc_connection
 from orchestrator.http.http1_client import ConnectionPool, RequestNotSent, get_connect_seconds
@@ -357,4 +358,4 @@ def _check_watch_response(response: WatchResponse) -> WatchResponse:
 
 async def sleep_with_backoff(attempt: int) -> None:
     """Waits before the next attempt."""
-    await asyncio.sleep(min(1.0, 0.05 * 2**attempt))
+    await asyncio.sleep(compute_delay(0.05, 1.0, attempt))

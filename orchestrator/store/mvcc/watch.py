@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterable
 from itertools import count
 
 from actors import Ref
+from actors.delays import compute_delay
 from orchestrator.store.mvcc.history import ChangeRecord
 from orchestrator.store.mvcc.record_events import RecordEvents, build_event
 from orchestrator.store.mvcc.watcher_groups import WatcherGroup, WatcherGroupIndex, WatchFilter
@@ -236,7 +237,7 @@ class WatchRegistry:
     def retry_stalled(self) -> None:
         """Resends the frames and final messages that the subscribers' mailboxes did not accept."""
         stalled, self._stalled = self._stalled, {}
-        self._retry_seconds = min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
+        self._retry_seconds = compute_delay(self._retry_seconds, MAX_RETRY_SECONDS, 1)
         for watcher in stalled.values():
             if watcher.end is not None:
                 self._send_watch_ended(watcher, watcher.end)

@@ -18,6 +18,7 @@ from pathlib import Path
 from orchestrator.kubelet.runtime.process.isolation.namespaces import enter_pod_namespaces
 from orchestrator.kubelet.runtime.process.isolation.syscalls import CLONE_NEWUSER, call_kernel
 from orchestrator.kubelet.runtime.process.shim_tree import children_of, kill_tree
+from orchestrator.process_status import read_status_fields
 from orchestrator.testing.isolation.environment import isolate_environment
 
 CLONE_NEWNET = 0x40000000
@@ -98,9 +99,8 @@ def has_runnable_descendant(pid: int) -> bool:
     for child in children_of(pid):
         with suppress(OSError):  # The process or thread has just ended.
             for thread in os.listdir(f"/proc/{child}/task"):
-                with open(f"/proc/{child}/task/{thread}/stat", "rb", buffering=0) as file:
-                    if file.read(128).rpartition(b") ")[2][:1] in (b"R", b"D"):
-                        return True
+                if read_status_fields(f"{child}/task/{thread}")[:1] in ([b"R"], [b"D"]):
+                    return True
         if has_runnable_descendant(child):
             return True
     return False

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.table_cells import NONE, format_labels, format_object_age, name_of, parse_columns
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.encoded import Object
 
 SERVICE_COLUMNS = parse_columns("Name", "Type", "Cluster-IP", "External-IP", "Port(s)", "Age", "Selector*")
@@ -67,4 +68,4 @@ def _format_endpoints(subsets: Any) -> str:
 
 
 def _join_host_port(address: str, port: int) -> str:
-    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+    return f"{format_url_host(address)}:{port}"

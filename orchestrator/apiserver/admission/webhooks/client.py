@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from actors import Clock
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddress
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
@@ -89,7 +90,7 @@ class WebhookClient:
             name = get_tls_server_name(address)
             options["server_hostname"] = name
             options["headers"] = HEADERS | {"Host": f"{name}:{address.port}"}
-            target = url.replace(f"{name}:{address.port}", f"[{host}]:{port}" if ":" in host else f"{host}:{port}", 1)
+            target = url.replace(f"{name}:{address.port}", f"{format_url_host(host)}:{port}", 1)
         else:
             options["proxy"] = find_proxy(url)
         try:

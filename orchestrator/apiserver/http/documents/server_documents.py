@@ -14,6 +14,7 @@ from aiohttp import web
 from orchestrator.api import discovery
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.openapi import protobuf
+from orchestrator.apimachinery.architectures import name_architecture
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.encoding.negotiation import parse_accept
@@ -206,12 +207,9 @@ def version_document(config: ServerConfig, catalog: ResourceCatalog) -> Document
         "buildDate": config.build_date,
         "goVersion": f"python{platform.python_version()}",
         "compiler": platform.python_implementation().lower(),
-        "platform": f"linux/{GO_MACHINES.get(platform.machine(), platform.machine())}",
+        "platform": f"linux/{name_architecture(platform.machine())}",
     }
     return Document(orjson.dumps(info, option=orjson.OPT_INDENT_2))
-
-
-GO_MACHINES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 def collect_process_metrics() -> bytes:

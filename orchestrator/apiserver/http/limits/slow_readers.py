@@ -21,6 +21,7 @@ from typing import Protocol
 
 from aiohttp import web
 
+from actors.delays import iterate_delays
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.http.limits.turns import WAIT_SECONDS, TimedTurn, TurnQueue
 from orchestrator.http.limits.progress import SIOCOUTQ, FindProgress, count_kernel_bytes
@@ -165,16 +166,16 @@ class SlowReaderMonitor:
 
     async def take_event_turn(self, user: str, transport: asyncio.Transport | None) -> TimedTurn:
         """Wait until a watch may write a large event. Raises TooManyRequests or ``TimeoutError``."""
-        queued_bytes, seconds = _count_queued_bytes(transport), FIRST_LAG_CHECK_SECONDS
+        queued_bytes = _count_queued_bytes(transport)
+        delays = iterate_delays(FIRST_LAG_CHECK_SECONDS, SEND_TURN_SECONDS)
         give_up_at = self._loop.time() + WAIT_SECONDS
         while LAG_BYTES < queued_bytes <= _count_queued_bytes(transport):
             if self._loop.time() >= give_up_at:
                 raise TimeoutError
             with suppress(TimeoutError):
-                async with asyncio.timeout(seconds):
+                async with asyncio.timeout(next(delays)):
                     await self._lagging_turns.acquire(user)
                 return TimedTurn(self._lagging_turns, user, SEND_TURN_SECONDS)
-            seconds = min(2 * seconds, SEND_TURN_SECONDS)
         return await self.take_turn(user, SEND_TURN_SECONDS)
 
     def add_blocked(

@@ -33,6 +33,7 @@ from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.daemon import datadir, named_clusters
 from orchestrator.daemon.log_file import LOG_FILES
+from orchestrator.private_files import replace_file
 from orchestrator.version import __version__
 
 Object = dict[str, Any]
@@ -86,12 +87,11 @@ def export_logs(options: argparse.Namespace) -> int:
     target: Path = options.export
     if target.is_dir() or not target.absolute().parent.is_dir():
         raise CommandError(f"podium logs: expected a file in an existing folder, found {target}", code=2)
-    with tempfile.TemporaryDirectory(prefix=".podium-", dir=target.absolute().parent) as folder:
-        draft = Path(folder, f"{ROOT}.tar.gz")
-        draft.touch(mode=0o600)
-        with tarfile.open(draft, "w:gz", compresslevel=6) as tar:
-            archive = fill_archive(LogArchive(tar), options)
-        draft.replace(target)
+    with (
+        replace_file(target, draft=target.with_name(f".podium-{os.getpid()}.part"), sync=False) as file,
+        tarfile.open(f"{ROOT}.tar.gz", "w:gz", file, compresslevel=6) as tar,
+    ):
+        archive = fill_archive(LogArchive(tar), options)
     if archive.errors:
         print_error(f"warning: the archive is incomplete ({archive.errors[0]}); its errors.txt lists what is missing")
     print(f"wrote {target} with {archive.file_count} files and no Secrets")

@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Mapping
 from typing import Any
 from uuid import uuid4
 
+from orchestrator.apimachinery.architectures import name_architecture
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
 from orchestrator.kubelet.runtime.cri.images import find_image
@@ -31,7 +32,6 @@ CHUNK_BYTES = 1024 * 1024
 IMPORT_VISIBLE_SECONDS = 10.0
 """How long CRI may take to notice an image that was imported into containerd."""
 POLL_SECONDS = 0.02
-ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 REASON = "ImportFailed"
 SYSTEMD_PARENT = f"/{SHARED_PARENTS['systemd']}"
 """The parent of containers whose control groups systemd manages. Docker and CRI-O use the same slice by default."""
@@ -145,7 +145,7 @@ async def ensure_sandbox_image(client: CriClient, name: str) -> bool:
     name = add_default_tag(qualify_image_name(name))
     if "@" in name or (await find_image(client, name)).id:
         return False
-    architecture = ARCHITECTURES.get(platform.machine(), platform.machine())
+    architecture = name_architecture(platform.machine())
     await import_image(
         client, name, single_layer_image(build_pause_archive(architecture), architecture, {"Entrypoint": ["/pause"]})
     )

@@ -7,9 +7,10 @@ import platform
 from pathlib import Path
 from typing import Any
 
+from orchestrator.apimachinery.architectures import name_architecture
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure, CriClient
-from orchestrator.kubelet.runtime.cri.containerd import ARCHITECTURES, NAMESPACE_METADATA, SERVICES_PREFIX
+from orchestrator.kubelet.runtime.cri.containerd import NAMESPACE_METADATA, SERVICES_PREFIX
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 REASON = "FailedMount"
@@ -37,7 +38,7 @@ async def unpack_image(client: CriClient, image: str, folder: Path) -> None:
 
 def choose_platform_manifest(manifests: list[dict[str, Any]], machine: str) -> str:
     """The digest of the manifest for this kind of machine. Raises ``RuntimeFailure`` if there is none."""
-    wanted = ("linux", ARCHITECTURES.get(machine, machine))
+    wanted = ("linux", name_architecture(machine))
     for manifest in manifests:
         system = manifest.get("platform") or {}
         if (system.get("os"), system.get("architecture")) == wanted:

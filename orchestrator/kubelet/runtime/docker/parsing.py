@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from orchestrator.apimachinery.architectures import name_architecture
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.nodes.usage import CgroupStats
 from orchestrator.kubelet.runtime.docker.specification import ATTEMPT, CONTAINER_LABEL, IMAGE_NAME, POD_UID, REPO_DIGEST
@@ -16,7 +17,6 @@ SIGNAL_EXIT_BASE = 128
 ZERO_TIME_PREFIX = "0001-"
 """The prefix of the engine's timestamp for "never"."""
 
-ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 InspectResult = dict[str, Any]
 """The engine's reply to an inspect request."""
@@ -30,7 +30,7 @@ def parse_machine_info(info: Mapping[str, Any], storage_bytes: int) -> MachineIn
         memory_bytes=int(info["MemTotal"]),
         storage_bytes=storage_bytes,
         runtime_version=f"docker://{info['ServerVersion']}",
-        architecture=ARCHITECTURES.get(architecture, architecture),
+        architecture=name_architecture(architecture),
         operating_system=info["OSType"],
         kernel_version=info["KernelVersion"],
         os_image=info["OperatingSystem"],

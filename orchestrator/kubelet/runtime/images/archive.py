@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path, PurePosixPath
 from typing import Any
 
+from orchestrator.apimachinery.architectures import name_architecture
 from orchestrator.kubelet.runtime.cri.oci import ARCHIVE_MANIFEST, single_layer_image
 from orchestrator.kubelet.runtime.docker.mirrors import add_default_tag, qualify_image_name
 from orchestrator.kubelet.runtime.docker.pause import build_pause_archive
@@ -31,7 +32,6 @@ SHELL_ENTRYPOINT = ("/bin/sh", "-c", 'command -v -- "${1:--}" >/dev/null && exec
 """Runs the arguments as a command if they name a program, and otherwise passes them to the shell."""
 WEB_SCRIPT = Path(__file__).with_name("web.py")
 ACCOUNT_FILES = {"/etc/passwd": b"root:x:0:0::/:/bin/sh\n", "/etc/group": b"root:x:0:\n"}
-ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 Contents = tuple[bytes, dict[str, Any]]
 """The only layer of an image, and the image's settings, such as ``Entrypoint``."""
@@ -40,7 +40,7 @@ Contents = tuple[bytes, dict[str, Any]]
 def build_image_archive(image: str) -> bytes:
     """The archive of the built-in image named ``image``. Raises ``OSError`` or ``ValueError``."""
     layer, settings = BUILDERS[image.rpartition("/")[2].partition(":")[0]]()
-    config = single_layer_image(layer, _get_architecture(), settings).parts[0].open().read()
+    config = single_layer_image(layer, name_architecture(platform.machine()), settings).parts[0].open().read()
     tag = add_default_tag(qualify_image_name(image))
     manifest = [{"Config": "config.json", "RepoTags": [tag], "Layers": ["layer.tar"]}]
     return _pack_files({ARCHIVE_MANIFEST: json.dumps(manifest).encode(), "config.json": config, "layer.tar": layer})
@@ -62,14 +62,10 @@ def _build_web_server() -> Contents:
 
 
 def _build_pause() -> Contents:
-    return build_pause_archive(_get_architecture()), {"Entrypoint": ["/pause"]}
+    return build_pause_archive(name_architecture(platform.machine())), {"Entrypoint": ["/pause"]}
 
 
 BUILDERS: Mapping[str, Callable[[], Contents]] = {"sh": _build_shell, "web": _build_web_server, "pause": _build_pause}
-
-
-def _get_architecture() -> str:
-    return ARCHITECTURES.get(platform.machine(), platform.machine())
 
 
 def _build_layer(host_files: Iterable[str], generated_files: Mapping[str, bytes] | None = None) -> bytes:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from actors.delays import compute_delay
 from orchestrator.kubelet.runtime.docker.engine import REQUEST_SECONDS, open_request, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.logs.entries import (
     LineJoiner,
@@ -198,7 +199,7 @@ class _LogReader:
                 except TimeoutError:
                     if not options.follow:
                         raise
-                    seconds = min(seconds * 2, MAX_SILENT_SECONDS)
+                    seconds = compute_delay(seconds, MAX_SILENT_SECONDS, 1)
                     if batch := entries.flush_full_entry():
                         yield batch
                     yield []
