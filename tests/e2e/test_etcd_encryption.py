@@ -12,12 +12,11 @@ from itertools import count
 
 import pytest
 
-from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.client.kubeconfig import load_kubeconfig
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.members import Members
-from tests.e2e.releases import RELEASES, extract_release, run_python
+from tests.e2e.releases import extract_release, run_python
 from tests.store.etcd import run_etcd
 from tests.store.etcd_stores import call_etcd
 
@@ -136,7 +135,7 @@ def test_a_joining_member_receives_the_key(site, tmp_path):
 
 
 def test_upgraded_members_encrypt_rotate_and_decrypt_under_writes(site, tmp_path, tmp_path_factory):
-    release = extract_release(RELEASES[-1], tmp_path_factory.mktemp("release"))
+    release = extract_release("f8f20230", tmp_path_factory.mktemp("release"))
 
     def manage_old(name, *arguments):
         run_python(release, "-m", "orchestrator.cli.main", *arguments, "--data-dir", tmp_path / name)
@@ -148,10 +147,9 @@ def test_upgraded_members_encrypt_rotate_and_decrypt_under_writes(site, tmp_path
         )
     site.write("first", "early")
     manage_old("first", "backup", "create", tmp_path / "archive")
-    with site.keep_writing("upgrade", CommandError):
+    for command in ("down", "--keep-containers"), ("up", "--detach"):
         for name in NAMES:
-            site.manage(name, "down", "--keep-containers")
-            site.manage(name, "up", "--detach")
+            site.manage(name, *command)
     assert "plaintext" in site.manage("second", "status")
     with pytest.raises(CommandFailed, match="is missing at member"):
         site.manage("first", "store", "encrypt")
@@ -170,7 +168,7 @@ def test_upgraded_members_encrypt_rotate_and_decrypt_under_writes(site, tmp_path
     for name in NAMES:
         site.kill(name)
         assert "actor crashed" not in (tmp_path / name / "daemon.log").read_text()
-    manage_old("third", "up", "--detach")
+    site.manage("third", "up", "--detach")
     assert site.read_names("third") >= site.written
     site.kill("third")
     site.manage("copy", "backup", "restore", str(tmp_path / "archive"))

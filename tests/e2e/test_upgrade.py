@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import signal
 from pathlib import Path
 
@@ -121,7 +122,7 @@ async def test_a_rolling_upgrade_of_three_members_loses_no_acknowledged_write(re
 
 
 @pytest.mark.nightly
-@pytest.mark.parametrize("release_tree", RELEASES[1:-1], indirect=True)
+@pytest.mark.parametrize("release_tree", RELEASES[:-1], indirect=True)
 async def test_the_members_of_an_older_release_are_upgraded_only_together(release_tree, tmp_path):  # noqa: F811
     data_dir = tmp_path / "podium"
     up = ("up", "--detach", "--data-dir", data_dir, "--members", 3, "--runtime", "simulated", "--listen", "127.0.0.1:0")
@@ -131,8 +132,11 @@ async def test_the_members_of_an_older_release_are_upgraded_only_together(releas
         async with writer.connect() as client:
             await client.create(CONFIGMAPS, {"metadata": {"name": "early"}}, "default")
         await run_podium(CURRENT_TREE, "down", "--data-dir", writer.member_dir)
-        with pytest.raises(AssertionError, match=r"more than one release away .*stop all of them"):
+        with pytest.raises(AssertionError) as failure:
             await run_podium(CURRENT_TREE, *up)
+        # The members of 0.1.0 do not publish their loopback addresses, so only the protocol refuses them.
+        output = str(failure.value) + (writer.member_dir / "daemon.log").read_text()
+        assert re.search("more than one release away .*stop all of them|upgrade one release at a time", output)
         await run_podium(CURRENT_TREE, "down", "--data-dir", data_dir)
         await run_podium(CURRENT_TREE, *up)
         assert "early" in await writer.read_config_maps()
