@@ -193,6 +193,7 @@ def test_settings_apply_in_memory_and_the_report_names_simulated_containers(tmp_
     code, out, err = run_with_settings(tmp_path, settings, f"{script} && podium exec p -- date; false", "--nodes", "2")
     assert (code, "hello" in out, out.count("node-")) == (1, True, 2), err
     assert "it ignores dataDir" in err
+    assert 'Add the rule {image: "web", commands: [{command: "date", exitCode: 0, output: ""}]}' in err
     assert "simulated containers:\n  log read of default/p, container p\n  exec in default/p, container p\n" in err
     assert "--runtime docker" in err
     assert not (tmp_path / "lasting").exists()

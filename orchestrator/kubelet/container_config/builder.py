@@ -268,7 +268,7 @@ class ConfigBuilder:
                 expand_sub_path(mount["subPathExpr"], env) if mount.get("subPathExpr") else mount.get("subPath") or ""
             )
             if relative_path:
-                source = await self._volumes.path_provider.provide_sub_path(source, relative_path)
+                source = await self._volumes.provide_sub_path(pod, spec, volumes[mount["name"]], source, relative_path)
             propagation = PROPAGATION.get(mount.get("mountPropagation") or "", "")
             if propagation:
                 await self._volumes.make_shared_mount(source)

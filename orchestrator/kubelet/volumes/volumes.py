@@ -26,7 +26,7 @@ from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
 from orchestrator.kubelet.volumes.atomic import EngineOwnedFiles, depends_on_owners, write_atomically
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
-from orchestrator.kubelet.volumes.host_path import HostPathProvider
+from orchestrator.kubelet.volumes.host_path import HostPathProvider, is_missing
 from orchestrator.kubelet.volumes.image import ImageVolumes
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
@@ -233,6 +233,19 @@ class PodVolumes:
         if "persistentVolumeClaim" in volume or "ephemeral" in volume:
             return await self._claimed.find_path(pod, volume)
         return self._volume_path(pod.uid, name)
+
+    async def provide_sub_path(self, pod: Pod, spec: Object, volume: Object, path: Path, sub_path: str) -> Path:
+        """A ``subPath`` of the volume at ``path``. On ``podium kind``, none is created in read-only files."""
+        if self._node_files is not None and await asyncio.to_thread(is_missing, path / sub_path):
+            if "hostPath" in volume:
+                is_borrowed = path == Path(volume["hostPath"]["path"]) and not find_access(spec, volume["name"])
+                is_borrowed = is_borrowed or await self.is_read_only(pod, volume)
+            else:
+                is_borrowed = "persistentVolumeClaim" in volume and await self._claimed.is_read_only(pod, volume)
+            if is_borrowed:
+                message = f"subPath {sub_path!r} does not exist in {path}, which is read-only"
+                raise RuntimeFailure("CreateContainerConfigError", message)
+        return await self.path_provider.provide_sub_path(path, sub_path)
 
     async def is_read_only(self, pod: Pod, volume: Object) -> bool:
         """Whether the volume's ``readOnly`` or ``mountOptions``, or the setting ``hostPaths``, forbid writes."""

@@ -31,14 +31,15 @@ class Site:
         self.files = NodeFiles(self.folder, mappings, self.substitutes, int(parse_time(UPGRADE)) if upgraded else 0)
         self.harness.configure(host_paths=mappings, node_files=self.files)
 
-    async def mount(self, path, kind="DirectoryOrCreate", *, read_only=False, created=AFTER):
+    async def mount(self, path, kind="DirectoryOrCreate", *, read_only=False, created=AFTER, sub_path=""):
         volumes, pod = self.harness.volumes, view(manifest(container()))
         volume = CLAIM if path is None else {"name": "data", "hostPath": {"path": str(path), "type": kind}}
         spec = {"containers": [{"volumeMounts": [{"name": "data", "readOnly": read_only}]}], "volumes": [volume]}
         await volumes.keep_earlier_host_paths({"metadata": {"creationTimestamp": created}, "spec": spec})
         await volumes.prepare(pod, spec, PLACEMENT)
         self.is_read_only = await volumes.is_read_only(pod, volume)
-        return await volumes.find_path(pod, spec, "data")
+        place = await volumes.find_path(pod, spec, "data")
+        return await volumes.provide_sub_path(pod, spec, volume, place, sub_path) if sub_path else place
 
 
 @pytest.fixture
@@ -108,6 +109,17 @@ async def test_an_extra_mount_leads_to_the_machine_and_its_parent_is_refused(sit
         await site.mount("/srv")
     with pytest.raises(RuntimeFailure, match="is read-only"):
         await site.mount("/models/new")
+
+
+async def test_a_sub_path_is_created_on_the_node_but_not_among_the_files_of_the_machine(site):
+    site.start(PathMapping("/models", str(site.home), True))
+    await site.harness.claim(spec={"local": {"path": "/models"}})
+    for path in (site.home, "/models", None):
+        assert await site.mount(path, read_only=True, sub_path="file") == site.home / "file"
+        with pytest.raises(RuntimeFailure, match="which is read-only"):
+            await site.mount(path, read_only=True, sub_path="new")
+    assert await site.mount(site.home, sub_path="new") == site.own_home / "new"
+    assert not (site.home / "new").exists()
 
 
 @pytest.mark.parametrize("parent", ["/work", "/shared"])
