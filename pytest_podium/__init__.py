@@ -105,7 +105,9 @@ def _podium_shared(request: pytest.FixtureRequest) -> Iterator[Any]:
 @pytest.fixture(scope="module")
 def shared_cluster(request: pytest.FixtureRequest, _podium_shared: Any) -> Iterator[Any]:
     """The cluster in which the module's ``shared`` tests have their namespaces, with blocking methods."""
-    yield from load_implementation(request.config, "cluster_fixtures").provide_shared_cluster(request, _podium_shared)
+    clusters = load_implementation(request.config, "cluster_fixtures")
+    with load_implementation(request.config, "client_fixtures").block_module_defaults(request):
+        yield from clusters.provide_shared_cluster(request, _podium_shared)
 
 
 @pytest.fixture(scope="module")

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Generator, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -13,9 +13,13 @@ import pytest
 from orchestrator.kubelet.runtime.notices import Cause, Notice
 from orchestrator.testing.beside import BackgroundRunner, list_failed_commands
 from orchestrator.testing.cluster_fixtures import get_setup
+from orchestrator.testing.isolation.blocking import ModuleBlock, block_defaults
 from orchestrator.testing.isolation.defaults import ClientDefaults
 from orchestrator.testing.isolation.held_clients import read_address
 from orchestrator.testing.pending_notices import get_pending_findings
+
+BLOCK_KEY = pytest.StashKey[ModuleBlock]()
+CLUSTER_FIXTURES = {"_podium_defaults", "_podium_shared"}
 
 
 def prepare_items(items: list[pytest.Function]) -> None:
@@ -31,7 +35,40 @@ def provide_defaults(request: pytest.FixtureRequest) -> Iterator[ClientDefaults]
         defaults = ClientDefaults(cleanup)
         if "_podium_kubeconfig" in request.fixturenames:
             defaults.isolate(request.getfixturevalue("tmp_path") / "kubeconfig")
+        else:
+            block_defaults(defaults)
         yield defaults
+
+
+@contextmanager
+def block_module_defaults(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Keep the fixtures and tests that use ``shared_cluster`` away from other clusters."""
+    block = request.config.stash[BLOCK_KEY] = ModuleBlock()
+    block.resume()
+    try:
+        yield
+    finally:
+        block.end()
+        del request.config.stash[BLOCK_KEY]
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if block := item.config.stash.get(BLOCK_KEY, None):
+        if CLUSTER_FIXTURES & set(getattr(item, "fixturenames", ())):
+            block.resume()
+        else:
+            block.pause()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(fixturedef: Any, request: pytest.FixtureRequest) -> Generator[None, Any, Any]:
+    """Block the clean-up of a fixture that uses ``shared_cluster`` too, which may follow a test without a cluster."""
+    value = yield
+    block = request.config.stash.get(BLOCK_KEY, None)
+    if block and fixturedef.scope != "function" and "_podium_shared" in request.fixturenames:
+        request.addfinalizer(block.resume)
+    return value
 
 
 def write_kubeconfig(defaults: ClientDefaults, cluster: Any, path: Path) -> None:

@@ -144,7 +144,8 @@ def _find_cluster(item: pytest.Item) -> Any:
 
 def provide_cluster(request: pytest.FixtureRequest, defaults: ClientDefaults) -> Iterator[ClusterProxy]:
     with provisioning.start_cluster(request, get_setup(request.node)) as cluster:
-        defaults.connect(cluster)
+        if "_podium_kubeconfig" in request.fixturenames:
+            defaults.connect(cluster)
         yield cluster
 
 

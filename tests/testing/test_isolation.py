@@ -46,6 +46,11 @@ def test_clients_from_before_a_test_are_refused_and_a_proxy_is_bypassed(tmp_path
 
 
 @pytest.mark.slow
+def test_a_test_with_a_cluster_but_no_kubeconfig_reaches_no_cluster(tmp_path):
+    run_cases(tmp_path, "blocked_cases.py")
+
+
+@pytest.mark.slow
 @needs_program("unshare")
 @needs_program("ip")
 def test_clients_ignore_the_cluster_of_their_pod(tmp_path):

@@ -24,7 +24,7 @@ from orchestrator.testing.isolation.patching import (
     replace_attribute,
     warn_about_changed_library,
 )
-from orchestrator.testing.isolation.request_guard import GENERATED_CLIENTS, RequestGuard
+from orchestrator.testing.isolation.request_guard import GENERATED_CLIENTS, PLACEHOLDER_SERVER, RequestGuard
 
 LOCATION = "KUBE_CONFIG_DEFAULT_LOCATION"
 """The variable into which the generated clients copy ``KUBECONFIG``."""
@@ -34,10 +34,10 @@ PLACEHOLDER = {
     "kind": "Config",
     "current-context": "none",
     "contexts": [{"name": "none", "context": {"cluster": "none", "user": "none"}}],
-    "clusters": [{"name": "none", "cluster": {"server": "request-the-fixture-kubeconfig-first://podium"}}],
+    "clusters": [{"name": "none", "cluster": {"server": PLACEHOLDER_SERVER}}],
     "users": [{"name": "none", "user": {"token": "none"}}],
 }
-"""The kubeconfig until the cluster has started. Clients refuse the scheme, and quote it in their errors."""
+"""The kubeconfig until the cluster has started, and for a test that does not request the fixture ``kubeconfig``."""
 _DEFAULT_ADDRESSES: set[Address | None] = {(host, 443) for host in IN_CLUSTER_HOSTS}
 """The servers that a default lookup could find in this process so far."""
 _TEST_ADDRESSES: set[Address | None] = set()
@@ -65,7 +65,7 @@ class ClientDefaults:
         if self.kubeconfig is None:
             _IN_FORCE.append(self)
             self.cleanup.callback(_IN_FORCE.remove, self)
-            RequestGuard(self.cleanup, self._is_other_cluster)
+            RequestGuard(self.cleanup, self._is_other_cluster, self._has_cluster)
         self.kubeconfig, self._address = kubeconfig, read_address(str(kubeconfig))
         self.modules_before_test = self.modules_before_test or set(sys.modules)
         environment = isolate_environment(os.environ, kubeconfig)
@@ -97,8 +97,15 @@ class ClientDefaults:
         return parse_address(server) in _TEST_ADDRESSES - {None, self._address}
 
     def _is_other_cluster(self, server: str) -> bool:
+        if server.startswith(PLACEHOLDER_SERVER):
+            return True
+        if not self._has_cluster() and self.is_earlier_test(server):
+            return False  # It may be the shared cluster, for which a fixture has created a client by its URL.
         is_in_use = any(defaults._address == parse_address(server) for defaults in _IN_FORCE)
         return not is_in_use and (self.is_outside_default(server) or self.is_earlier_test(server))
+
+    def _has_cluster(self) -> bool:
+        return any(defaults._address != parse_address(PLACEHOLDER_SERVER) for defaults in _IN_FORCE)
 
     def _patch_generated_client(self, library: str, config: Any) -> None:
         for module in (config, config.kube_config):
@@ -136,6 +143,10 @@ class _ChildIsolation:
     def __setstate__(self, kubeconfig: str) -> None:
         if os.environ.get("KUBECONFIG") != kubeconfig and os.path.isfile(kubeconfig):
             ClientDefaults(ExitStack()).isolate(Path(kubeconfig))
+
+
+def list_defaults_in_force() -> list[ClientDefaults]:
+    return list(_IN_FORCE)
 
 
 def _set_variable(name: str, value: str | None) -> None:

@@ -18,6 +18,8 @@ GENERATED_CLIENTS = ("kubernetes", "kubernetes.aio", "kubernetes_asyncio")
 """These libraries copy ``KUBECONFIG`` into a variable at their import, and keep a default configuration."""
 MARK = "_podium_test"
 """The attribute of a configuration with the number of the guard under which it was created. Copies inherit it."""
+PLACEHOLDER_SERVER = "request-the-fixture-kubeconfig-first://podium"
+"""The server of a test without a kubeconfig. Other programs refuse the scheme, and quote it in their errors."""
 
 
 class ClientLibrary(NamedTuple):
@@ -67,11 +69,15 @@ _NUMBERS = count()
 
 
 class RequestGuard:
-    """Guards all libraries until ``cleanup`` closes. ``is_refused`` tells whether a server is another cluster."""
+    """Guards all libraries until ``cleanup`` closes. ``is_refused`` tells whether a server is another cluster.
 
-    def __init__(self, cleanup: ExitStack, is_refused: Callable[[str], bool]) -> None:
+    ``has_cluster`` tells whether default lookups find the test's cluster.
+    """
+
+    def __init__(self, cleanup: ExitStack, is_refused: Callable[[str], bool], has_cluster: Callable[[], bool]) -> None:
         self._cleanup = cleanup
         self._is_refused = is_refused
+        self._has_cluster = has_cluster
         self._number = next(_NUMBERS)
         self._unmarked: dict[int, object] = {}
         """The new objects that take no further attribute, by their ``id``."""
@@ -122,10 +128,16 @@ class RequestGuard:
     def _check_client(self, library: ClientLibrary, client: Any) -> None:
         target, server = _read_library(library, partial(library.read_target, client)) or (None, "")
         is_new = getattr(target, MARK, -1) >= self._number or id(target) in self._unmarked
+        if is_new and str(server).startswith(PLACEHOLDER_SERVER):
+            raise RuntimeError(
+                f"the request was not sent: this {library.package} client has no cluster ({server}). Request the "
+                "fixture `kubeconfig`, or `shared_kubeconfig` for a module, before the client is created."
+            )
         if not is_new and self._is_refused(str(server)):
+            request = "Create" if self._has_cluster() else "Request the fixture `kubeconfig`, and create"
             raise RuntimeError(
                 f"the request was not sent: this {library.package} client was configured before the test for "
-                f"{server}, which is not the cluster of this test. Create the client inside the test, or in the "
+                f"{server}, which is not the cluster of this test. {request} the client inside the test, or in the "
                 "function that uses it."
             )
 
