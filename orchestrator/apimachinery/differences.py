@@ -55,7 +55,7 @@ def _compare_values(before: Any, after: Any, path: str, *, leaves: bool) -> Iter
         return
     if leaves and before is None and isinstance(after, dict | list):
         before = type(after)()
-    elif leaves and after is None and isinstance(before, dict | list):
+    elif leaves and after is None and before and isinstance(before, dict | list):
         after = type(before)()
     if isinstance(before, dict) and isinstance(after, dict):
         for name in dict.fromkeys([*before, *after]):
@@ -68,11 +68,12 @@ def _compare_values(before: Any, after: Any, path: str, *, leaves: bool) -> Iter
 
 
 def _index_by_identity(items: list[Any]) -> dict[str, Any]:
-    """A list as a dict, keyed by the type, name or uid of its items."""
+    """A list as a dict, keyed by the type, name or uid of its items. A repeated key gets the position too."""
     named = {}
     for number, item in enumerate(items):
         identifiers = [item[key] for key in ("type", "name", "uid") if key in item] if isinstance(item, dict) else []
-        named[str(identifiers[0] if identifiers else number)] = item
+        key = str(identifiers[0] if identifiers else number)
+        named[f"{key}[{number}]" if key in named else key] = item
     return named
 
 

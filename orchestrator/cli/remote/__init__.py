@@ -8,6 +8,7 @@ In reading order: ``access`` (selects the kubeconfig), ``connection`` (sends a r
 (served resources), ``session`` (the state of one run), ``arguments`` (parses ``deploy/web svc``), ``manifests``
 (``-f``, ``-k``), ``selection`` (the objects that these arguments and the selectors choose), ``local_patch`` (for dry
 runs), ``ownership`` (fields that kubectl has set),
+``apply_preview`` (the dry run of an apply with several requests), ``openapi`` (the server's schema of a kind),
 ``pods`` (finds a pod of a workload), ``watching``, ``durations`` (``5m``), ``point_in_time``
 (``--at``), ``impersonation`` (``--as``), ``sockets``. Next on the path: ``orchestrator.apiserver``.
 """

@@ -27,7 +27,6 @@ UNSAFE_IN_YAML = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     add_selection_arguments(parser, "-l -f")
-    parser.set_defaults(keeps_namespace_of_manifest=True)
     parser.add_argument(
         "--force-conflicts", action="store_true", help="also take over fields that a controller or another tool owns"
     )
@@ -68,7 +67,9 @@ def apply_manifest(target: SelectedObject, obj: Object, options: argparse.Namesp
     if current is not None and is_default_manager:
         obj = ownership.update_last_applied(obj, current)
     query = {"fieldManager": options.field_manager, "fieldValidation": "Strict", "dryRun": "All" if dry else ""}
-    if current is not None and is_default_manager and not dry and ownership.build_adoption_patch(current):
+    if current is not None and is_default_manager and dry:
+        return Result("configured", preview_update(target, current, obj, query, force=options.force_conflicts))
+    if current is not None and is_default_manager and ownership.build_adoption_patch(current):
         check_before_adoption(session, path, obj, query, force=options.force_conflicts)
         obj = adopt_kubectl_fields(session, path, obj)
     try:
@@ -83,6 +84,28 @@ def apply_manifest(target: SelectedObject, obj: Object, options: argparse.Namesp
     if not dry:
         session.discovery.record_write(after)
     return Result(describe_outcome(code, before, after["metadata"].get("resourceVersion"), dry=dry), after)
+
+
+def preview_update(
+    target: SelectedObject, current: Object, obj: Object, query: dict[str, str], *, force: bool
+) -> Object:
+    """The result of all requests with which ``apply_manifest`` would update ``current``."""
+    session, path = target.session, target.build_path()
+
+    def preview(strategy_patch: Object) -> Object:
+        from orchestrator.cli.remote.apply_preview import preview_apply
+
+        return preview_apply(target, current, obj, strategy_patch)
+
+    try:
+        if not ownership.build_adoption_patch(current):
+            return send_apply(session, path, obj, query, force=force)[1]
+        check_before_adoption(session, path, obj, query, force=force)
+        return preview({})
+    except ApiError as error:
+        if not (patch := ownership.build_strategy_patch(obj, error)):
+            raise
+    return preview(patch)
 
 
 def send_apply(

@@ -18,12 +18,11 @@ Object = dict[str, Any]
 ObjectsByTitle = dict[str, Object]
 """Objects by the title that is printed: ``shop deployment.apps/web``, with the namespace only where needed."""
 MAX_FIELDS_PER_OBJECT = 20
-"""The maximum number of fields that are printed for one object."""
+"""The maximum number of fields that are printed for one object with ``--at``. A manifest gets all of them."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     add_selection_arguments(parser, "-l -f", "with --at: deploy/web · pods · deploy,svc -l app=web")
-    parser.set_defaults(keeps_namespace_of_manifest=True)
     sessions.add_point_in_time_argument(parser, text="compare with then")
     sessions.add_point_in_time_argument(parser, "--to", "a later point in time (default: now)")
     parser.add_argument("--status", action="store_true", help="show changes of the status too")
@@ -42,7 +41,9 @@ def run(options: argparse.Namespace) -> int:
             before, after = read_current_and_dry_run_objects(options)
     except CommandError as error:
         raise CommandError(str(error), code=2) from error
-    diff_lines = list(format_diff(before, after, status=options.status, show_secrets=options.show_secrets))
+    diff_lines = list(
+        format_diff(before, after, status=options.status, show_secrets=options.show_secrets, complete=not options.at)
+    )
     print(*diff_lines, sep="\n", end="\n" if diff_lines else "")
     return 1 if diff_lines else 0
 
@@ -75,7 +76,12 @@ def read_current_and_dry_run_objects(options: argparse.Namespace) -> tuple[Objec
 
 
 def format_diff(
-    before: Mapping[str, Object], after: Mapping[str, Object], *, status: bool = False, show_secrets: bool = False
+    before: Mapping[str, Object],
+    after: Mapping[str, Object],
+    *,
+    status: bool = False,
+    show_secrets: bool = False,
+    complete: bool = False,
 ) -> Iterator[str]:
     for title in sorted({*before, *after}):
         old, new = before.get(title), after.get(title)
@@ -84,12 +90,13 @@ def format_diff(
             continue
         replaced = old["metadata"].get("uid") != new["metadata"].get("uid")
         old, new = _select_compared_fields(old, status), _select_compared_fields(new, status)
-        changed = list(describe_differences(old, new, show_secrets=show_secrets))
+        changed = list(describe_differences(old, new, leaves=complete, show_secrets=show_secrets))
         if replaced or changed:
             yield f"{title} {'deleted and created again' if replaced else 'changed'}"
-        yield from (f"  {line}" for line in changed[:MAX_FIELDS_PER_OBJECT])
-        if len(changed) > MAX_FIELDS_PER_OBJECT:
-            yield f"  and {len(changed) - MAX_FIELDS_PER_OBJECT} more fields"
+        shown = changed if complete else changed[:MAX_FIELDS_PER_OBJECT]
+        yield from (f"  {line}" for line in shown)
+        if len(changed) > len(shown):
+            yield f"  and {len(changed) - len(shown)} more fields"
 
 
 def _select_compared_fields(obj: Object, status: bool) -> Object:

@@ -8,12 +8,12 @@ from typing import Any
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
+from orchestrator.cli.remote.openapi import fetch_schemas, find_kind_schema
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
 
 Object = dict[str, Any]
 WIDTH = 80
-GVK = "x-kubernetes-group-version-kind"
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -28,11 +28,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
         resource, path = parse_field_path(session, options.what, options.api_version)
-        base = f"apis/{resource.api_version}" if resource.group else f"api/{resource.version}"
-        index = session.connection.get("/openapi/v3")["paths"]
-        if base not in index:
-            raise CommandError(f"the server describes no fields of {resource.kind} ({base} is not in /openapi/v3)")
-        schemas = session.connection.get(index[base]["serverRelativeURL"])["components"]["schemas"]
+        schemas = fetch_schemas(session, resource)
     print("\n".join(format_explanation(schemas, resource, path, recursive=options.recursive)))
     return 0
 
@@ -75,15 +71,6 @@ def format_explanation(schemas: Object, resource: DiscoveredResource, path: list
     if enum := schema.get("enum"):
         lines += ["", f"ENUM: {', '.join(str(value) for value in enum)}"]
     return lines
-
-
-def find_kind_schema(schemas: Object, resource: DiscoveredResource) -> Object:
-    gvk = {"group": resource.group, "version": resource.version, "kind": resource.kind}
-    for schema in schemas.values():
-        if gvk in (schema.get(GVK) or ()):
-            kind_schema: Object = schema
-            return kind_schema
-    raise CommandError(f"the server describes no fields of {resource.kind} in {resource.api_version}")
 
 
 def resolve_schema(schemas: Object, schema: Object) -> Object:
