@@ -80,7 +80,7 @@ def _iter_used_actions(parser: argparse.ArgumentParser, words: Sequence[str]) ->
 def _rewrite_boolean_flags(words: list[str], actions: Mapping[str, argparse.Action]) -> tuple[list[str], set[str]]:
     """Translate ``--all=true`` and ``-w deploy/web`` for argparse. Also returns the switches that ``=false`` turns off.
 
-    A flag with an optional value takes the next word only if that word is one of its values.
+    Raises ``CommandError`` for ``--wait false``, where kubectl would read the value as the name of an object.
     """
     rewritten: list[str] = []
     switched_off: set[str] = set()
@@ -93,7 +93,9 @@ def _rewrite_boolean_flags(words: list[str], actions: Mapping[str, argparse.Acti
             if BOOLEANS.get(value) == "false":
                 switched_off.add(flag)
         elif action is not None and action.nargs == "?" and action.choices:
-            if not equals and next_word not in action.choices:
+            if not equals and next_word in action.choices:
+                raise CommandError(f"{flag} takes its value after an equals sign: {flag}={next_word}", code=2)
+            if not equals:
                 word = f"{flag}={action.const}"
             elif "true" in action.choices and value in BOOLEANS:
                 word = f"{flag}={BOOLEANS[value]}"

@@ -83,7 +83,7 @@ def test_a_rollout_is_undone(podium: PodiumCli, web: str) -> None:
 
 def test_fields_of_containers_are_set(podium: PodiumCli) -> None:
     podium.says("create", "deployment", "set", "--image=x")
-    dry = ("--dry-run", "server")
+    dry = ("--dry-run=server",)
     assert podium.says("set", "image", "deploy/set", "*=y:2", *dry).endswith("/set image updated (server dry run)\n")
     assert podium.says("set", "image", "deploy/set", "*=y:2") == "deployment.apps/set image updated\n"
     assert podium.says("set", "image", "deploy/set", "x=y:2") == "deployment.apps/set unchanged\n"

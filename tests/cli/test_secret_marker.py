@@ -144,8 +144,8 @@ SCRIPT = f"""
 0 set env deployment/web MODE=test
 0 rollout history deployment/web
 0 autoscale deployment/web --max 2
-0 expose deployment/web --port 80 --dry-run server
-0 run other --image podium/sh --dry-run server
+0 expose deployment/web --port 80 --dry-run=server
+0 run other --image podium/sh --dry-run=server
 0 events -A -o yaml
 ? top pods
 0 auth can-i get secrets

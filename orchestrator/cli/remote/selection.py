@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     from orchestrator.api.files.manifests import Manifest
 
 Object = dict[str, Any]
-NAME_AND_SELECTOR_WARNING = "warning: only objects that match both the names and -l or --all are selected"
+VERBS_THAT_IGNORE_ALL = {"names": ("annotate", "label", "scale", "set", "wait"), "a selector": ("scale", "wait")}
+"""The verbs with which kubectl accepts ``--all`` beside names or a selector. The latter then select the objects."""
 FLAGS: dict[str, dict[str, Any]] = {
     "-l --selector": {"dest": "label_selector", "metavar": "LABELS", "help": "only objects with these labels: app=web"},
     "--field-selector": {"metavar": "FIELDS", "help": "only objects with these fields: status.phase=Running"},
@@ -65,8 +66,6 @@ class SelectedObject(msgspec.Struct, frozen=True):
     resource: DiscoveredResource
     namespace: str
     name: str
-    labels: str = ""
-    """A selector that was given beside the name."""
     listed: Object | None = None
     manifest: Manifest | None = None
 
@@ -93,11 +92,6 @@ class SelectedObject(msgspec.Struct, frozen=True):
             if error.code != 404:
                 raise
             return None
-
-    def is_excluded(self) -> bool:
-        """Whether the object exists and lacks the labels. Each verb has its own rule for a missing object."""
-        obj = self.find() if self.labels else None
-        return obj is not None and not has_labels(obj, self.labels)
 
     def patch(self, body: Any, content: str = MERGE, subresource: str = "") -> Object:
         """The patched object. A dry run changes nothing."""
@@ -130,14 +124,14 @@ def select_objects(
                 for item in session.list(entry.resource, labels=entry.labels, fields=entry.fields):
                     namespace, name = session.resolve_namespace(entry.resource, item), item["metadata"]["name"]
                     yield SelectedObject(session, entry.resource, namespace, name, listed=item)
-            elif not entry.is_excluded():
+            else:
                 yield entry
 
 
 def iter_requested(
     session: CommandSession, options: argparse.Namespace, words: Sequence[str], *, bare_type: bool = False
 ) -> Iterator[Collection | SelectedObject]:
-    """Like ``select_objects``, but without listing a collection or checking the labels of a named object."""
+    """Like ``select_objects``, but without listing a collection."""
     labels, fields = (options.label_selector or "").strip(), (options.field_selector or "").strip()
     if has_manifests(options):
         if words or fields:
@@ -145,20 +139,21 @@ def iter_requested(
         yield from iter_manifest_objects(session, options, labels)
         return
     selections = parse_selections(session, words)
+    narrowed_by = "names" if selections[0].names else "a selector" if labels or fields else ""
+    if options.all and narrowed_by and options.command not in VERBS_THAT_IGNORE_ALL[narrowed_by]:
+        raise CommandError(f"--all cannot be combined with {narrowed_by}; give only one of them", code=2)
     if not selections[0].names:
         if not (labels or fields or options.all or bare_type):
             ways = " or ".join(["names", *options.selection_flags])
             raise CommandError(f"which {selections[0].resource.resource}? give {ways}", code=2)
         yield from (Collection(selection.resource, labels, fields) for selection in selections)
         return
-    if fields:
-        raise CommandError("names cannot be combined with --field-selector", code=2)
+    if labels or fields:
+        raise CommandError("names cannot be combined with -l or --field-selector; give only one of them", code=2)
     if not session.namespace and any(selection.resource.namespaced for selection in selections):
         raise CommandError("names cannot be combined with -A; give -n NAMESPACE instead", code=2)
-    if labels or options.all:
-        print(NAME_AND_SELECTOR_WARNING, file=sys.stderr)
     for resource, names in ((selection.resource, selection.names) for selection in selections):
-        yield from (SelectedObject(session, resource, session.resolve_namespace(resource), n, labels) for n in names)
+        yield from (SelectedObject(session, resource, session.resolve_namespace(resource), name) for name in names)
 
 
 def iter_manifest_objects(
@@ -174,9 +169,7 @@ def iter_manifest_objects(
             namespace, name = session.resolve_namespace(resource, obj), obj["metadata"].get("name") or ""
             if resource.namespaced and options.namespace and namespace != options.namespace:
                 problem = f"{resource.format_name(name)} has the namespace {namespace}, but -n is {options.namespace}"
-                if not getattr(options, "keeps_namespace_of_manifest", False):
-                    raise CommandError(problem)
-                print(f"warning: {problem}; the manifest's namespace is used", file=sys.stderr)
+                raise CommandError(f"{problem}; leave out -n, or change the manifest")
             yield SelectedObject(session, resource, namespace, name, manifest=manifest)
 
 

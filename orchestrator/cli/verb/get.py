@@ -77,7 +77,7 @@ def fetch_documents(
             if isinstance(entry, Collection):
                 query = {"labelSelector": entry.labels, "fieldSelector": entry.fields, "includeObject": include}
                 yield from session.iter_pages(entry.resource.build_path(session.namespace), query, accept)
-            elif not entry.is_excluded():
+            else:
                 yield session.connection.get(entry.build_path(), {"includeObject": include}, accept=accept)
         except ApiError as error:
             if error.code != 404 or not options.ignore_not_found:
@@ -158,11 +158,11 @@ def watch_and_print(
         raise CommandError("watch one type or one object at a time", code=2)
     entry = requested[0]
     if isinstance(entry, Collection):
-        namespace, fields = session.namespace, entry.fields
+        namespace, labels, fields = session.namespace, entry.labels, entry.fields
     else:
         entry.build_path()  # No event would ever match an invalid name.
-        namespace, fields = entry.namespace, f"metadata.name={escape_field_value(entry.name)}"
-    path, query = entry.resource.build_path(namespace), {"labelSelector": entry.labels, "fieldSelector": fields}
+        namespace, labels, fields = entry.namespace, "", f"metadata.name={escape_field_value(entry.name)}"
+    path, query = entry.resource.build_path(namespace), {"labelSelector": labels, "fieldSelector": fields}
     accept = JSON if full_objects else TABLE
     listing = session.connection.get(path, query, accept=accept)
     printer = WatchPrinter(session, entry.resource, options, full_objects=full_objects)

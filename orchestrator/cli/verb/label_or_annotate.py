@@ -21,7 +21,7 @@ Object = dict[str, Any]
 def arguments(parser: argparse.ArgumentParser) -> None:
     add_selection_arguments(parser, "-l --field-selector --all -f", "pod web-1 key=value other- · deploy/web key=value")
     parser.add_argument("--overwrite", action="store_true", help="allow replacing an existing value")
-    parser.add_argument("--list", action="store_true", help="print the resulting labels or annotations")
+    parser.add_argument("--list", action="store_true", help="print the labels or annotations")
     add_result_arguments(parser)
     sessions.add_cluster_arguments(parser, every_namespace=True)
 
@@ -39,6 +39,8 @@ def split_targets_and_changes(
             key = key if equals else key[:-1]
             if not key:
                 raise CommandError(f"{argument!r} has no key", code=2)
+            if key in changes and (changes[key] is None) == bool(equals):
+                raise CommandError(f"{key} is both set and removed", code=2)
             changes[key] = value if equals else None
         elif changes:
             raise CommandError(f"expected key=value or key-, found {argument!r}", code=2)
@@ -57,6 +59,8 @@ def run(options: argparse.Namespace) -> int:
     targets, changes = split_targets_and_changes(options.what, has_manifests=has_manifests(options))
     if not changes and not options.list:
         raise CommandError("no change given; key=value sets, key- removes", code=2)
+    if changes and options.list:
+        raise CommandError("--list changes nothing; --dry-run=client -o yaml shows the result of a change", code=2)
     if options.list:
         refuse_flags(options, "--list", "--output")
     for value in changes.values() if field == "labels" else ():

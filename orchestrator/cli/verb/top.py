@@ -12,7 +12,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.parsing import refuse_flags
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
-from orchestrator.cli.remote.selection import NAME_AND_SELECTOR_WARNING, add_selection_arguments, has_labels
+from orchestrator.cli.remote.selection import add_selection_arguments
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.usage import build_metrics_path, format_usage, parse_usage
 from orchestrator.terminal.table import format_table
@@ -43,7 +43,7 @@ def run(options: argparse.Namespace) -> int:
         )
         return start_live_view(options)
     if options.name:
-        refuse_flags(options, "a name", "--field-selector")
+        refuse_flags(options, "a name", "--field-selector", *(["-l"] if options.label_selector else []))
     with CommandSession.from_options(options) as session:
         if options.what.startswith("n"):
             refuse_flags(options, "podium top nodes", "--containers", "--field-selector")
@@ -78,10 +78,7 @@ def start_live_view(options: argparse.Namespace) -> int:
 def fetch_metrics(session: CommandSession, path: str, options: argparse.Namespace) -> list[Object]:
     try:
         if options.name:
-            entry = session.connection.get(path)
-            if options.label_selector:
-                print(NAME_AND_SELECTOR_WARNING, file=sys.stderr)
-            return [entry] if has_labels(entry, options.label_selector or "") else []
+            return [session.connection.get(path)]
         query = {"labelSelector": options.label_selector, "fieldSelector": options.field_selector}
         metrics: list[Object] = session.connection.get(path, query).get("items") or []
     except ApiError as error:

@@ -109,6 +109,8 @@ def has_path_value(obj: Object | None, path: str, value: str | None) -> bool | N
     if obj is None:
         return None
     matches = jsonpath.find(path, obj)
+    if len(matches) > 1:
+        raise CommandError(f"{path} matches {len(matches)} values; select one with an index or a filter")
     if value is None:
         return True if matches and matches[0] not in (None, "") else None
     return True if matches and jsonpath.format_value(matches[0]).strip() == value.strip() else None

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class Extension(NamedTuple):
-    """A form that Podium 0.6.0 accepted. It must have the outcome that kubectl gives to its translation."""
+    """An unambiguous form that kubectl refuses. It must have the outcome that kubectl gives to its translation."""
 
     reason: str
     pattern: str
@@ -38,22 +38,12 @@ def orders_taints_otherwise(words, kubectl, podium):
     return (podium["code"], podium["changes"].keys()) == (kubectl["code"], kubectl["changes"].keys())
 
 
-def changes_only_named_objects(words, kubectl, podium):
-    names = {word.rpartition("/")[2] for word in words}
-    changed = {key.rpartition("/")[2] for key in podium["changes"]}
-    return kubectl["code"] and changed <= names | ({"p", "q"} if words[0] == "drain" else set())
-
-
 def accepts_more(words, kubectl, podium):
     return kubectl["code"] and all(podium["changes"].get(key, "") == value for key, value in kubectl["changes"].items())
 
 
 EXTENSIONS = (
-    Extension(
-        "`--all` beside a selector or a name adds nothing", r"(?:( -l app=a| cm a) --all|--all( -l app=a))", r"\1\2"
-    ),
     Extension("`taint` needs no word `nodes`", r"^taint (?!nodes? )", "taint nodes "),
-    Extension("`exec` needs no `--` before a command", r"^(exec .*?)(?<! --) (echo a)$", r"\1 -- \2"),
     Extension(
         "`annotate` takes `-k`, which a wrong default makes kubectl refuse",
         r"^annotate -k overlay",
@@ -64,40 +54,23 @@ EXTENSIONS = (
 DIFFERENCES = (
     # Podium does more.
     Difference(
-        "a name beside `-l` selects what satisfies both, with a warning",
-        r" (a|web|node-1) (-l|--selector)",
-        changes_only_named_objects,
-    ),
-    Difference(
-        "`apply`, `create` and `diff` keep a manifest's namespace against `-n`, with a warning",
-        r"^(apply|create|diff) .*-f (shop|unknown).yaml.* (-n (?!'')|--namespace)",
-        accepts_more,
-    ),
-    Difference(
         "the kind of a manifest that `-l` excludes need not exist", r"-f unknown.yaml (-l|--selector)", accepts_more
     ),
     Difference("`--from-env-file` may stand beside `--from-literal`", r"--from-literal.*--from-env-file", accepts_more),
-    Difference("a Deployment with several images may have a command", r"--image=a,b.* -- x", accepts_more),
-    Difference(
-        "`label` and `annotate` make a change also with `--list`",
-        r"k=v --list",
-        lambda words, kubectl, podium: kubectl["code"] == podium["code"],
-    ),
     Difference("a new taint is the last of its list, not the first", r"^taint .*\w:\w+( |$)", orders_taints_otherwise),
-    Difference("`set image` takes `-c`", r"^set image .* -c ", accepts_more),
     Difference("`expose` takes a StatefulSet", r"^expose .*sts/db", accepts_more),
     Difference(
         "`get --ignore-not-found` also works with `--sort-by`, and with `-f -l`",
         r"^get .*(--sort-by|-f .* (-l|--selector)).* --ignore-not-found",
         lambda words, kubectl, podium: not kubectl["output"],
     ),
-    Difference("a key may be both set and removed; the last change counts", r" (\w+)(=\w* \1-|- \1=)", accepts_more),
     # Podium refuses more.
     Difference(
         "only `rollout restart`, `status` and `history` take a type alone",
         r"^rollout (undo|pause|resume) \w+( '?-|$)",
         refuses,
     ),
+    Difference("`label` and `annotate` refuse a change beside `--list`", r"k=v --list", refuses),
     Difference("`-o wide` is refused before a write, not after it", r"^(?!get).* -o wide", refuses),
     Difference(
         "a client dry run fails if the real command would fail",

@@ -38,21 +38,26 @@ def history_site(tmp_path_factory):
 1 delete -f '' => found an empty argument
 2 delete cm -l ' ' => which configmaps\? give names or -l or --all or -f
 2 edit cm => give names or -f$
-0 delete cm a b -l app=a => ^warning: only objects that match both => changed: configmaps/default/a
-0 delete cm a --all => ^warning: only objects that match both => changed: configmaps/default/a
-0 delete cm a => !warning => ^configmap/a deleted$ => changed: configmaps/default/a
+2 delete cm a b -l app=a => names cannot be combined with -l
+2 delete cm a --all => --all cannot be combined with names
+2 taint nodes node-1 --all k:NoSchedule => --all cannot be combined with names
+2 delete cm --all -l app=a => --all cannot be combined with a selector
+2 annotate cm --all --field-selector metadata.name=a k=v => --all cannot be combined with a selector
+0 label cm a --all k=v => changed: configmaps/default/a
+0 wait pods --all -l app=p --for=condition=Ready => \Apod/p condition met\n\Z
+0 delete cm a => ^configmap/a deleted$ => changed: configmaps/default/a
 0 delete cm -l app=none => ^No resources found$
-1 delete cm missing -l app=a => "missing" not found
-1 delete cm a -l 'a b' => ^-l:
+1 delete -f a.yaml -l 'a b' => ^-l:
 2 delete secrets --all -- -x => options must stand before --
 1 delete -f shop.yaml -n default => line 2: configmap/a has the namespace shop, but -n is default
     => changed: configmaps/default/b
-0 apply -f shop.yaml -n default => ^warning: configmap/a has the namespace shop
-    => changed: configmaps/default/b configmaps/shop/a
-0 apply -f a.yaml -n shop => !warning => changed: configmaps/shop/a
-0 get cm a b -l app=b -o name => ^configmap/b$ => !configmap/a
-0 top pods p -l app=q --no-headers => ^warning => !^p
-0 top pods p -l app=p --no-headers => ^p +\d+m
+1 apply -f shop.yaml -n default => configmap/a has the namespace shop, but -n is default; leave out -n
+    => changed: configmaps/default/b
+1 create -f shop.yaml -n default => configmap/a has the namespace shop
+2 diff -f shop.yaml -n default => configmap/a has the namespace shop
+0 apply -f a.yaml -n shop => changed: configmaps/shop/a
+2 get cm a b -l app=b -o name => names cannot be combined with -l
+2 top pods p -l app=p => a name does not take -l
 1 scale deploy -l app=none --replicas 0 => no object matches
 1 scale deploy/missing --replicas 0 => !no object matches
 1 wait pods -l app=none --for=condition=Ready => nothing matches pods
@@ -73,10 +78,11 @@ def test_a_selection_never_grows_beyond_the_arguments(object_site, row):
 
 
 @parametrize_rows(r"""
-0 delete cm a --wait false => changed: configmaps/default/a
+2 delete cm a --wait false => --wait=false$
+2 delete cm a --cascade orphan => --cascade=orphan$
 0 delete cm --wait a => changed: configmaps/default/a
 0 delete cm --dry-run a => \(client dry run\)
-0 delete cm a --dry-run server => \(server dry run\)
+2 delete cm a --dry-run server => --dry-run=server$
 0 delete cm a --wait=0 => changed: configmaps/default/a
 2 delete cm a --ignore-not-found=maybe => ignored explicit argument
 2 delete secrets --all --all=false => which secrets
@@ -84,7 +90,7 @@ def test_a_selection_never_grows_beyond_the_arguments(object_site, row):
 0 label cm --overwrite=true a tier=y => changed: configmaps/default/a
 0 get cm -A=false a -o name => ^configmap/a$
 0 rollout status -w deploy/web => successfully rolled out
-0 rollout status deploy/web --watch false => successfully rolled out
+0 rollout status deploy/web --watch=false => successfully rolled out
 0 create priorityclass new --value 1 --global-default=false --dry-run -o yaml => globalDefault: false
 2 rollout undo deploy/web --revision 1 => podium rollout undo does not take --revision
 2 top --containers => the live view does not take --containers
@@ -129,7 +135,14 @@ def test_a_selection_never_grows_beyond_the_arguments(object_site, row):
 0 create secret tls new --cert a.yaml --key a.yaml --type kubernetes.io/tls --dry-run => created
 2 create secret tls new --cert a.yaml --key a.yaml --type Opaque => has the type kubernetes.io/tls
 0 create cm new --from-file folder --dry-run -o 'jsonpath={.data}' => c.yaml => !below
-0 label cm a k- k=v --list --dry-run => ^k=v$
+2 label cm a k- k=v => k is both set and removed
+2 set env deploy/web A=1 A- => A is both set and removed
+2 label cm a k=v --list => --list changes nothing
+2 taint node-3 k=2:NoSchedule k- --overwrite => changed twice
+2 taint node-1 j=1:NoSchedule j=2:NoSchedule --overwrite => changed twice
+0 taint node-3 k=2:NoExecute k:NoSchedule- --dry-run => tainted
+2 create deployment new --image a,b -- x => needs a single --image
+1 wait deploy/web '--for=jsonpath={..containers[*].name}=main' => matches 2 values
 2 label cm a =v => has no key
 0 auth can-i --list --no-headers => !Resources
 2 taint node-1 k=v => no taint given
@@ -342,7 +355,7 @@ def test_the_history_of_an_object_is_shown_and_restored(history_site, row):
 0 logs -l app=p --tail -1 => \Amain 1$
 0 logs -l app=p --tail 1 --prefix => \A\[pod/p/main\] main 12\n\Z
 2 exec p => no command given
-2 exec p echo a -R b => put -- before a command
+2 exec two echo -c side => put -- before the command
 0 exec p -- echo a -R b => ^a -R b$
 3 exec p -- sh -c 'echo out; echo error >&2; exit 3' => \Aout\nerror\n\Z
 0 exec -t p -- sh -c 'test -t 1 || echo pipe' => ^pipe$

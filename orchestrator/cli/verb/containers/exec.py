@@ -37,11 +37,10 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
-    command = [*options.words, *options.after]
-    if not command:
+    if options.words:  # Without --, an option of the command, such as -c or -n, would select another container.
+        raise CommandError("put -- before the command: podium exec POD -- COMMAND", code=2)
+    if not (command := options.after):
         raise CommandError("no command given; usage: podium exec POD -- COMMAND", code=2)
-    if options.recursive and not options.filename:
-        raise CommandError("-R needs -f; put -- before a command with options: podium exec POD -- COMMAND", code=2)
     with CommandSession.from_options(options) as session:
         if has_manifests(options):
             targets = select_all_or_fail(session, options, [] if options.what is None else [options.what])

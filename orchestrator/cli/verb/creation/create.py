@@ -21,7 +21,6 @@ GENERATORS = {**create_workloads.GENERATORS, **create_config.GENERATORS, **creat
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     add_selection_arguments(parser, "-l -f")
-    parser.set_defaults(keeps_namespace_of_manifest=True)
     add_common_arguments(parser)
     kinds = parser.add_subparsers(dest="what", metavar="KIND", help="create one object from arguments")
     for name, (declare, _) in GENERATORS.items():

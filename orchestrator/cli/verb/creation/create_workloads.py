@@ -25,6 +25,8 @@ def add_deployment_arguments(parser: argparse.ArgumentParser) -> None:
 def build_deployment(options: argparse.Namespace) -> Object:
     labels = {"app": options.name}
     containers = [build_container(image, options.after) for image in pairs.split_commas(options.image) or [""]]
+    if options.after and len(containers) > 1:
+        raise CommandError("a command needs a single --image", code=2)
     if options.port:
         containers[0]["ports"] = [{"containerPort": options.port}]
     return {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Sequence
+from itertools import combinations
 from typing import Any
 
 from orchestrator.cli.errors import CommandError
@@ -53,6 +54,10 @@ def split_nodes_and_taints(args: Sequence[str]) -> tuple[list[str], list[tuple[O
         changes.append((parse_taint(arg.removesuffix("-")), arg.endswith("-")))
     if not changes:
         raise CommandError("no taint given; key=value:NoSchedule sets, key:NoSchedule- removes", code=2)
+    for (first, removes_first), (second, removes_second) in combinations(changes, 2):
+        effects = {first.get("effect"), second.get("effect")} - {None}
+        if first["key"] == second["key"] and len(effects) < 2 and not (removes_first and removes_second):
+            raise CommandError(f"the taint {first['key']} is changed twice", code=2)
     return node_names, changes
 
 
