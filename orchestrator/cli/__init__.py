@@ -12,8 +12,8 @@ In reading order:
 
 - ``main`` (runs one command), ``commands`` (lists the commands), ``parsing``, ``errors``, ``hints`` and
   ``kubectl_advice`` (suggested commands)
-- ``up`` with ``background``, ``last_start``, ``existing_paths``, ``members/`` and ``demo``; ``status`` with
-  ``status_view`` and ``stopped_status``; ``down``, ``reset``, ``service/``, ``clusters/`` (names of clusters,
+- ``up`` with ``background``, ``last_start``, ``start_protection``, ``existing_paths``, ``members/`` and ``demo``;
+  ``status`` with ``status_view`` and ``stopped_status``; ``down``, ``reset``, ``service/``, ``clusters/`` (names,
   ``podium list``), ``doctor/``, ``container/`` (a daemon in a container)
 - ``token`` with ``joining_roles``, ``join`` with ``join_options``, ``joined_status`` (nodes on other machines)
 - ``kubeconfig``, ``ui``, ``version``, ``controller``, ``test``, ``fork``, ``simulate/``, ``bench/``, ``image/``,

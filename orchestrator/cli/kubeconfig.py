@@ -41,7 +41,7 @@ def run(options: argparse.Namespace) -> int:
         return 0
     targets = list_merge_targets(os.environ)
     try:
-        target, context = merge_cluster(options.data_dir.expanduser().absolute(), targets, always_select=True)
+        target, context = merge_cluster(options.data_dir.expanduser().absolute(), targets, select=True)
     except KubeconfigFileError as error:
         raise CommandError(f"podium kubeconfig: {error}") from error
     print(f"merged into {target} · current context {context}")

@@ -47,7 +47,7 @@ def save_start_options(data_dir: Path, options: StartOptions) -> None:
     for name in PATH_OPTIONS:
         if name in options and Path(options[name]).is_relative_to(data_dir):
             options = options | {name: str(Path(options[name]).relative_to(data_dir))}
-    if options != load_start_options(data_dir) or not (data_dir / FILE).exists():
+    if options != load_start_options(data_dir) or not (data_dir / FILE).exists() or are_options_damaged(data_dir):
         write_private_file(data_dir / FILE, json.dumps(options).encode())
 
 
@@ -75,9 +75,8 @@ def explain_missing_files(data_dir: Path) -> tuple[str, str] | None:
         missing["manifests"] = gone
     if not missing:
         return None
-    # A start without any option would use the remembered options again.
-    remaining = find_dropped_options(last, missing) or {"nodes": 1}
-    command = f"{format_podium_command('up --detach', data_dir)} {format_command_line(remaining)}"
+    remaining = format_command_line(find_dropped_options(last, missing))
+    command = f"{format_podium_command('up --detach --forget-options', data_dir)} {remaining}".rstrip()
     return (
         f"the last start had {format_command_line(missing)}, which no longer exists",
         f"restore it, or start without it and its settings: `{command}`",

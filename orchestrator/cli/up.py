@@ -25,6 +25,7 @@ from orchestrator.cli.clusters.files import check_not_partly_deleted
 from orchestrator.cli.container.detection import needs_container
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
+from orchestrator.cli.start_protection import check_dropped_options
 from orchestrator.cluster.config import (
     DEFAULT_PORT,
     RUNTIMES,
@@ -50,10 +51,17 @@ DEFAULT_HOST = "127.0.0.1"
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--detach", "-d", action="store_true", help="run in the background")
-    parser.add_argument(
+    last_options = parser.add_mutually_exclusive_group()
+    last_options.add_argument(
         "--keep-options",
         action="store_true",
         help="keep the options of the last start, and change or add only those that are given",
+    )
+    last_options.add_argument(
+        "--forget-options", action="store_true", help="drop all options of the last start, also its --config"
+    )
+    parser.add_argument(
+        "--keep-context", action="store_true", help="add the cluster to your kubeconfig, but keep the current context"
     )
     parser.add_argument("--nodes", type=int, help="how many nodes (default 1)")
     parser.add_argument(
@@ -180,21 +188,20 @@ def start_daemon(options: argparse.Namespace, config: ClusterConfig) -> int:
         raise CommandError(f"podium up: Podium is stopping in {config.data_dir}; `{down_command}` waits until it has")
     if running is None:
         warn_of_port_change(config)
-    start_options = last_start.extract_start_options(options)
     if running is None and not options.detach:
         from orchestrator.daemon.process import run_daemon as run_daemon
 
-        return run_daemon(config, on_started=partial(finish_foreground_start, config.data_dir, start_options))
+        return run_daemon(config, on_started=partial(finish_foreground_start, config.data_dir, options))
     if running is None:
         began = time.monotonic()
-        with remember_options(config.data_dir, start_options):
+        with remember_options(config.data_dir, last_start.extract_start_options(options)):
             running = start_detached_daemon(config)
         print(running.startup_message(time.monotonic() - began))
     else:
         print(f"Podium is up already · {running.url} · pid {running.pid}{running.format_degradations()}")
         if names := find_unapplied_settings(config, running):
             print(describe_unapplied_settings(names, config, running))
-    kubectl_command = connect_kubectl(config.data_dir)
+    kubectl_command = connect_kubectl(config.data_dir, options)
     if options.demo:
         from orchestrator.cli.demo import run_demo
 
@@ -232,9 +239,9 @@ def warn_of_port_change(config: ClusterConfig) -> None:
         print(f"podium up: port {last_port} is in use, so the cluster and its kubeconfigs get another", file=sys.stderr)
 
 
-def finish_foreground_start(data_dir: Path, start_options: last_start.StartOptions) -> None:
-    last_start.save_start_options(data_dir, start_options)
-    connect_kubectl(data_dir)
+def finish_foreground_start(data_dir: Path, options: argparse.Namespace) -> None:
+    last_start.save_start_options(data_dir, last_start.extract_start_options(options))
+    connect_kubectl(data_dir, options)
 
 
 def check_data_dir(contents: datadir.DataDirContents, config: ClusterConfig, member_count: int) -> None:
@@ -265,7 +272,7 @@ def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespa
     """The options to start with, and their configuration. Raises ``ConfigError``.
 
     Without any, those of the last start apply, or for a member those of its group. Otherwise ``--keep-options`` adds
-    the options to these, or the user is told which of them no longer apply.
+    the options to these. Without it, a start that drops a protective option is refused, and others are named.
     """
     current = last_start.extract_start_options(options)
     if current and options.keep_options:
@@ -275,12 +282,9 @@ def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespa
         return options, build_cluster_config(options)
     config = build_cluster_config(options)
     assert config.data_dir is not None
-    if datadir.read_record(config.data_dir) is not None:
+    if options.forget_options or datadir.read_record(config.data_dir) is not None:
         return options, config
     last = last_start.load_absolute_options(config.data_dir)
-    if not current and last_start.are_options_damaged(config.data_dir):
-        path = config.data_dir / last_start.FILE
-        print(f"podium up: {path} is damaged, so the options of the last start do not apply", file=sys.stderr)
     if last and not current:
         if problem := last_start.explain_missing_files(config.data_dir):
             raise CommandError(f"podium up: {'; '.join(problem)}", code=2)
@@ -291,6 +295,7 @@ def resolve_start_options(options: argparse.Namespace) -> tuple[argparse.Namespa
     if not current and (member_config := find_config_in_group(options, config.data_dir)):
         print(f"podium up: with the options of the group in {config.data_dir.parent}", file=sys.stderr)
         return options, member_config
+    check_dropped_options(current, config)
     if dropped := last_start.find_dropped_options(last, current):
         print(
             f"podium up: unlike the last start, without {last_start.format_command_line(dropped)}; "
@@ -304,7 +309,8 @@ def add_last_options(options: argparse.Namespace) -> argparse.Namespace:
     """Return ``options`` together with those that a start without options would use. Raises ``ConfigError``."""
     data_dir = select_data_dir(options)
     if last_start.are_options_damaged(data_dir):
-        raise ConfigError("--keep-options", f"{data_dir / last_start.FILE} is damaged; give all options instead")
+        remedy = "give all options instead, and --forget-options"
+        raise ConfigError("--keep-options", f"{data_dir / last_start.FILE} is damaged; {remedy}")
     last = last_start.load_absolute_options(data_dir)
     without_options = argparse.Namespace(**vars(options) | dict.fromkeys(last_start.OPTIONS))
     if not last and (member := find_config_in_group(without_options, data_dir)):
@@ -360,7 +366,7 @@ def start_members(options: argparse.Namespace, config: ClusterConfig) -> int:
     stop = format_podium_command("down", config.data_dir)
     if running and has_changes:
         print(f"the members that ran already keep their earlier options until `{stop}`")
-    print(f"next: {connect_kubectl(config.data_dir)} · {stop}")
+    print(f"next: {connect_kubectl(config.data_dir, options)} · {stop}")
     return 0
 
 

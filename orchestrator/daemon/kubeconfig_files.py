@@ -12,6 +12,7 @@ import threading
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from actors.log import Log
 from orchestrator.daemon import named_clusters
@@ -86,22 +87,42 @@ def list_user_kubeconfigs(environment: Mapping[str, str]) -> list[Path]:
     return list(dict.fromkeys(paths)) or [_get_default_kubeconfig()]
 
 
+class CurrentContext(NamedTuple):
+    name: str
+    path: Path | None
+    """The file that selects the context."""
+    is_own: bool
+    """Whether the context leads to the cluster in question, as any user."""
+
+
+def find_current_context(data_dir: Path, paths: list[Path]) -> CurrentContext:
+    """The context that kubectl uses if it reads ``paths``. Its name is "" if there is none."""
+    merged = _merge_documents(paths)
+    name = merged["current-context"]
+    path = next((path for path in paths if _read_or_ignore(path).get("current-context")), None)
+    cluster = index_section(merged, "contexts").get(name, {}).get("cluster")
+    return CurrentContext(name, path, cluster in load_entries(data_dir).find(merged).clusters)
+
+
 def find_user_namespace(data_dir: Path, environment: Mapping[str, str]) -> str:
     """The namespace that the user has set on the cluster's context in kubectl's files; "" for ``default``.
 
     Among several contexts of the cluster, the current context is preferred, and then the one with the generated name.
     """
-    entries = load_entries(data_dir)
-    documents = [_read_or_ignore(path) for path in list_user_kubeconfigs(environment)]
-    # The first file that has a name wins, as in kubectl.
-    merged = {section: [entry for file in documents[::-1] for entry in file.get(section) or ()] for section in SECTIONS}
+    entries, merged = load_entries(data_dir), _merge_documents(list_user_kubeconfigs(environment))
     own_names = entries.find(merged).contexts
-    current_name = next(filter(None, (document.get("current-context") for document in documents)), "")
-    for name in (current_name, entries.current.get("current-context"), *own_names):
+    for name in (merged["current-context"], entries.current.get("current-context"), *own_names):
         if name in own_names:
             namespace = str(index_section(merged, "contexts")[name].get("namespace") or "")
             return "" if namespace == "default" else namespace
     return ""
+
+
+def _merge_documents(paths: list[Path]) -> Object:
+    """The first file that has a name or a current context wins, as in kubectl."""
+    documents = [_read_or_ignore(path) for path in paths]
+    merged = {section: [entry for file in documents[::-1] for entry in file.get(section) or ()] for section in SECTIONS}
+    return {**merged, "current-context": next(filter(None, (file.get("current-context") for file in documents)), "")}
 
 
 def list_merge_targets(environment: Mapping[str, str]) -> list[Path]:
@@ -109,14 +130,14 @@ def list_merge_targets(environment: Mapping[str, str]) -> list[Path]:
 
     The kubeconfig in a data directory is left out, because a reset of that cluster deletes the file.
     """
-    paths = [path for path in list_user_kubeconfigs(environment) if not is_in_data_dir(path)]
+    paths = [path for path in list_user_kubeconfigs(environment) if not is_in_data_dir(path.resolve())]
     return paths or [_get_default_kubeconfig()]
 
 
-def merge_cluster(data_dir: Path, paths: list[Path], *, always_select: bool) -> tuple[Path, str]:
+def merge_cluster(data_dir: Path, paths: list[Path], *, select: bool) -> tuple[Path, str]:
     """Add the cluster to kubectl's files ``paths``. Returns the file with the entries and the name of the context.
 
-    The context becomes the current context if it is new or ``always_select`` is set. Raises ``KubeconfigFileError``.
+    With ``select``, the context becomes the current context. Raises ``KubeconfigFileError``.
     """
     entries, documents = load_entries(data_dir), {path: read_document(path) for path in paths}
     if not all(entries.current.get(section) for section in SECTIONS):
@@ -126,17 +147,12 @@ def merge_cluster(data_dir: Path, paths: list[Path], *, always_select: bool) -> 
     taken_names = {name for document in others for section in SECTIONS for name in index_section(document, section)}
     record_copy(data_dir, target)
     with edit_document(target) as document:
-        is_new = not entries.find(document).contexts
         document.setdefault("apiVersion", "v1")
         document.setdefault("kind", "Config")
         context = entries.add(document, taken_names)
         entries.mark_owner(document)
-    with edit_document(paths[0]) as document:
-        if (
-            always_select
-            or is_new
-            or not any(other.get("current-context") for other in (document, *documents.values()))
-        ):
+    if select:
+        with edit_document(paths[0]) as document:
             document["current-context"] = context
     return target, context
 
@@ -153,7 +169,11 @@ def remove_cluster(data_dir: Path, paths: list[Path]) -> list[str]:
                     removed_contexts += entries.remove(document)
         except KubeconfigFileError as error:
             errors.append(str(error))
-    for path in copies:
+    # Unsetting the context would let the next file of KUBECONFIG select another cluster.
+    has_fallback = any(
+        _read_or_ignore(path).get("current-context") not in (None, "", *removed_contexts) for path in paths
+    )
+    for path in (path for path in copies if not (has_fallback and path in paths)):
         with suppress(KubeconfigFileError):
             _unset_removed_context(path, removed_contexts)
     return errors

@@ -133,7 +133,7 @@ def test_simultaneous_merges_lose_no_entry_and_outlast_a_stale_lock(user_file, m
     user_file.with_name("config.lock").touch()
     directories = [start(get_data_dir(f"c{number}")) for number in range(4)]
     with ThreadPoolExecutor(len(directories)) as pool:
-        list(pool.map(lambda data_dir: merge_cluster(data_dir, [user_file], always_select=False), directories))
+        list(pool.map(lambda data_dir: merge_cluster(data_dir, [user_file], select=False), directories))
     assert len(read_servers(user_file)) == 5
     assert [path.name for path in user_file.parent.iterdir()] == ["config"]
 

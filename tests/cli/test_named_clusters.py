@@ -3,11 +3,9 @@
 import argparse
 import json
 import socket
-from pathlib import Path
 
 import pytest
 
-from orchestrator.cli import up
 from orchestrator.cli.doctor.cluster import check_status
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.main import main
@@ -20,7 +18,7 @@ from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy
 from orchestrator.daemon import api_port, datadir
 from orchestrator.daemon.kubeconfig_editing import edit_document
 from orchestrator.daemon.named_clusters import get_data_dir, list_other_data_dirs
-from tests.cli.user_files import build_record, read, start
+from tests.cli.user_files import build_record, start
 
 pytestmark = pytest.mark.usefixtures("user_file")
 
@@ -32,23 +30,6 @@ def create_cluster(name):
     (data_dir / "store").mkdir(exist_ok=True)
     (data_dir / datadir.LOG_FILE).write_text("log")
     return data_dir
-
-
-def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_file, monkeypatch, capsys):
-    monkeypatch.setattr(up, "start_detached_daemon", lambda config: create_cluster(config.name) and build_record())
-    for name in ("dev", "test", "dev"):
-        assert main(["up", name, "--detach"]) == 0
-    last_line = capsys.readouterr().out.splitlines()[-1]
-    assert last_line == "next: kubectl --context podium-dev get pods · podium status dev · podium down dev"
-    assert [context["name"] for context in read(user_file)["contexts"]] == ["work", "podium-dev", "podium-test"]
-    assert read(user_file)["current-context"] == "podium-test"
-
-
-def test_up_says_where_the_context_is_if_kubectl_does_not_read_that_file(monkeypatch, capsys):
-    monkeypatch.setattr(up, "start_detached_daemon", lambda config: create_cluster(config.name) and build_record())
-    monkeypatch.setenv("KUBECONFIG", str(create_cluster("default") / "kubeconfig"))
-    assert main(["up", "dev", "--detach"]) == 0
-    assert f"the context podium-dev is in {Path.home()}/.kube/config" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

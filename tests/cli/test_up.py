@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -161,11 +162,54 @@ def test_remembered_paths_do_not_lead_through_the_working_directory(start, tmp_p
     assert first.manifests == (tmp_path / "podium.yaml",) * 2
 
 
-def test_a_damaged_record_of_options_is_ignored(start, tmp_path):
+def test_a_damaged_record_of_options_is_dropped_only_on_purpose(start, tmp_path, capsys):
     (tmp_path / "options.json").write_bytes(b"\xff[")
-    config, warning = start()
-    assert config.nodes == 1
-    assert "options.json is damaged" in warning
+    assert main(["up", "--detach", "--data-dir", str(tmp_path)]) == 2
+    assert "options.json: the options of the last start are damaged" in capsys.readouterr().err
+    assert start("--forget-options")[0] == start()[0]
+
+
+@pytest.mark.parametrize(
+    "option",
+    [
+        "--config {folder}/podium.yaml",
+        "--store etcd://127.0.0.1:1",
+        "--manifests {folder}/podium.yaml",
+        "--listen 0.0.0.0:7002",
+        "--token-auth-file {folder}/tokens.csv",
+        "--enable-admission-plugins AlwaysPullImages",
+        "--disable-admission-plugins ServiceAccount",
+        "--feature-gates ContainerStopSignals=true",
+        "--runtime-config batch/v1=false",
+        "--kubernetes-version 1.35",
+    ],
+)
+def test_a_protective_option_is_dropped_only_on_purpose(start, tmp_path, capsys, option):
+    (tmp_path / "podium.yaml").write_text("clusterDomain: a.test")
+    (tmp_path / "tokens.csv").write_text("a-long-token,alice,1")
+    first, _ = start(*(option := option.format(folder=tmp_path)).split())
+    for command in (["up", "--detach"], ["service", "install", "--print", "--"]):
+        assert main([*command, "--data-dir", str(tmp_path), "--nodes", "2"]) == 2
+        assert re.search(f"{option}: .* --keep-options .* --forget-options", capsys.readouterr().err)
+    assert start()[0] == first
+    assert start("--keep-options", "--nodes", "1")[0] == first
+    assert start("--forget-options", "--nodes", "1")[0] == start()[0] != first
+
+
+def test_an_option_that_is_extended_or_moved_into_the_file_is_not_dropped(start, tmp_path):
+    start("--enable-admission-plugins", "AlwaysPullImages", "--listen", "127.0.0.1:7002")
+    start("--enable-admission-plugins", "DenyServiceExternalIPs,AlwaysPullImages")
+    assert main(["up", "-d", "--data-dir", str(tmp_path), "--enable-admission-plugins", "AlwaysPullImages"]) == 2
+    (tmp_path / "a.yaml").write_text("apiserver: {enable-admission-plugins: 'AlwaysPullImages,DenyServiceExternalIPs'}")
+    start("--config", str(tmp_path / "a.yaml"))
+
+
+def test_the_advice_for_a_missing_configuration_file_starts_the_cluster(start, tmp_path, capsys):
+    (tmp_path / "podium.yaml").write_text("{}")
+    start("--config", str(tmp_path / "podium.yaml"), "--nodes", "2")
+    (tmp_path / "podium.yaml").unlink()
+    assert main(["up", "--detach", "--data-dir", str(tmp_path)]) == 2
+    assert start(*capsys.readouterr().err.split("`")[1].split()[2:])[0].nodes == 2
 
 
 @pytest.fixture
@@ -192,6 +236,12 @@ def test_keep_options_gives_a_member_the_options_of_its_group(start, group):
         config, _ = start("--data-dir", str(group / "member-3"), *options)
         assert (config.listen, config.nodes, config.tls_names) == (("127.0.0.1", 7003), 2, ("a",))
         assert (config.runtime, config.cluster_domain) == ("simulated", "a.test")
+
+
+def test_a_member_does_not_drop_the_configuration_of_its_group(start, group, capsys):
+    (group / "member-3/store/log.sqlite").write_text("log")
+    assert main(["up", "--detach", "--data-dir", str(group / "member-3"), "--nodes", "1"]) == 2
+    assert f"--config {group}/podium.yaml: " in capsys.readouterr().err
 
 
 def test_no_cluster_is_founded_in_the_empty_directory_of_a_member(start, group, capsys):

@@ -66,7 +66,7 @@ def start_in_container(options: argparse.Namespace, config: ClusterConfig) -> in
         if options.detach:
             container.set_restart_policy("unless-stopped")
     print(f"{container.describe()} · {container.record.ports.describe()}")
-    kubectl_command = connect_kubectl(config.data_dir)
+    kubectl_command = connect_kubectl(config.data_dir, options)
     if not options.detach and not was_running:
         return _follow_until_interrupted(container)
     if options.demo:

@@ -109,7 +109,7 @@ def export_kubeconfig(options: argparse.Namespace) -> None:
 def merge_kubeconfig(cluster: KindCluster, paths: list[Path]) -> None:
     ownership.check_context_is_free(cluster, paths)
     try:
-        _, context = kubeconfig_files.merge_cluster(cluster.data_dir, paths, always_select=True)
+        _, context = kubeconfig_files.merge_cluster(cluster.data_dir, paths, select=True)
     except KubeconfigFileError as error:
         raise CommandError(str(error)) from error
     report(f'Set kubectl context to "{context}"')

@@ -79,7 +79,7 @@ def build_start_arguments(data_dir: Path, start_options: last_start.StartOptions
     """The arguments of a ``podium up`` with these options."""
     parser = argparse.ArgumentParser()
     up.arguments(parser)
-    return last_start.apply_last_options(parser.parse_args([]), start_options, data_dir)
+    return last_start.apply_last_options(parser.parse_args([f"--data-dir={data_dir}"]), start_options, data_dir)
 
 
 def check_same_cluster(contents: DataDirContents, cluster: ClusterInfo) -> None:

@@ -23,8 +23,9 @@ def load_access(path: str | None, context: str | None, environment: Mapping[str,
     try:
         return kubeconfig.load_kubeconfig(only_file, context=context or "", environment=environment, home=home)
     except KubeconfigError as error:
-        if not (path or context or environment.get("KUBECONFIG")) and _should_use_default_cluster(files[0]):
-            return load_access(str(datadir.default_data_dir() / "kubeconfig"), None, environment, home)
+        if has_file and not (path or context) and not _has_current_context(files):
+            remedy = "select a cluster with --cluster NAME or --context, or for all commands with `podium up [NAME]`"
+            raise CommandError(f"{error}; {remedy}") from error
         searched = ", ".join(map(str, files))
         missing = f"there is no kubeconfig at {searched}; `podium up` makes one, --kubeconfig selects another"
         raise CommandError(str(error) if has_file else add_named_clusters(missing)) from error
@@ -32,20 +33,19 @@ def load_access(path: str | None, context: str | None, environment: Mapping[str,
 
 def find_implicit_kubeconfig(environment: Mapping[str, str], home: Path) -> Path | None:
     """The default cluster's kubeconfig, if a verb without options uses that file although kubectl would not."""
-    if environment.get("KUBECONFIG") or not _should_use_default_cluster(home / ".kube" / "config"):
-        return None
-    return datadir.default_data_dir() / "kubeconfig"
+    path = datadir.default_data_dir() / "kubeconfig"
+    return (
+        path if not environment.get("KUBECONFIG") and not (home / ".kube/config").exists() and path.exists() else None
+    )
 
 
-def _should_use_default_cluster(user_file: Path) -> bool:
-    """Whether the default cluster exists and ``user_file`` selects no context, as after ``podium reset NAME``."""
+def _has_current_context(files: list[Path]) -> bool:
     from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError, read_document
 
     try:
-        has_context = bool(read_document(user_file).get("current-context"))
+        return any(read_document(file).get("current-context") for file in files)
     except KubeconfigFileError:
-        return False
-    return not has_context and (datadir.default_data_dir() / "kubeconfig").exists()
+        return True
 
 
 def list_kubeconfig_candidates(path: str | None, environment: Mapping[str, str], home: Path) -> list[Path]:

@@ -15,6 +15,7 @@ from orchestrator.cli.container.detection import needs_container
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
 from orchestrator.cli.service.unit import HEADER, format_unit
+from orchestrator.cli.start_protection import check_dropped_options
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.daemon import datadir, named_clusters
@@ -85,9 +86,11 @@ def build_daemon_arguments(data_dir: Path | None, up_arguments: list[str]) -> tu
         raise CommandError("podium service: a unit cannot use --detach, --members, --join or --demo", code=2)
     try:
         given = last_start.extract_start_options(options)
-        if options.keep_options or not given:
+        if options.keep_options or not (given or options.forget_options):
             options = up.add_last_options(options)
         config = up.build_cluster_config(options)
+        if given and not options.forget_options:
+            check_dropped_options(last_start.extract_start_options(options), config)
     except ConfigError as error:
         raise CommandError(f"podium service: {error}", code=2) from error
     data_dir = config.data_dir
@@ -100,6 +103,8 @@ def build_daemon_arguments(data_dir: Path | None, up_arguments: list[str]) -> tu
         remedy = "give no options" if kind is DataDirKind.NODE else "install a unit for each directory member-N"
         raise CommandError(f"podium service: {data_dir} holds {kind.value}: {remedy}", code=2)
     start_arguments = last_start.list_arguments(last_start.extract_start_options(options)) if given else []
+    if options.forget_options:
+        start_arguments.append("--forget-options")
     verb = "join" if kind is DataDirKind.NODE else "up"
     return config, [verb, *start_arguments, "--data-dir", str(data_dir)]
 
