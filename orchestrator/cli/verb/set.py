@@ -21,13 +21,13 @@ from orchestrator.cli.verb.visiting import Result, visit_objects
 
 Object = dict[str, Any]
 CONTAINER_FIELDS = ("containers", "initContainers")
-FIELDS_BY_FLAG = {"--limits": ("resources",), "--requests": ("resources",)}
+FIELDS_BY_FLAG = {"--containers": ("env", "resources"), "--limits": ("resources",), "--requests": ("resources",)}
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("field", choices=tuple(PATCH_BUILDERS), help="what to change")
     add_selection_arguments(parser, "-l --all -f", "image deploy/web web=web:2 · env deploy/web KEY=VALUE OTHER-")
-    parser.add_argument("-c", "--containers", default="*", metavar="NAME", help="only of these containers")
+    parser.add_argument("-c", "--containers", default="*", metavar="NAME", help="env, resources: of these containers")
     parser.add_argument("--limits", default="", metavar="cpu=1,memory=1Gi", help="resources: the new limits")
     parser.add_argument("--requests", default="", metavar="cpu=1,memory=1Gi", help="resources: the new requests")
     add_result_arguments(parser)
@@ -93,7 +93,7 @@ def build_containers_patch(
             if fnmatchcase(names[-1], options.containers) and (fields := build_patch(names[-1], changes, options)):
                 patch.setdefault(group, []).append({"name": container["name"], **append_variables(container, fields)})
     named = changes if build_patch is build_image_patch else ()
-    unknown = [name for name in named if name != "*" and not (name in names and fnmatchcase(name, options.containers))]
+    unknown = [name for name in named if name != "*" and name not in names]
     if unknown or not patch:
         wanted = ", ".join(unknown) or options.containers
         raise CommandError(f"{title} has no container {wanted}; it has {', '.join(names)}")

@@ -68,8 +68,7 @@ def history_site(tmp_path_factory):
 2 rollout undo deploy => which deployments
 2 rollout pause deploy => which deployments
 0 rollout history sts => ^statefulset.apps/db
-0 set image deploy/web '*=new' -c log -o 'jsonpath={..image}' --dry-run => ^web:2 new$
-1 set image deploy/web main=new -c log => has no container main
+2 set image deploy/web '*=new' -c log => does not take --containers
 1 get secrets -o json --as ann => !items
 0 get cm -l app=none -o json --ignore-not-found => "items": \[\]
 """)
@@ -131,7 +130,7 @@ def test_a_selection_never_grows_beyond_the_arguments(object_site, row):
     => ^a a$
 2 create ingress new --default-backend web => expected SERVICE:PORT
 2 create secret docker-registry new --docker-username u => needs --docker-username and --docker-password
-0 create secret docker-registry new --docker-username u --docker-password '' --dry-run => created
+2 create secret docker-registry new --docker-username u --docker-password '' => needs --docker-username and
 0 create secret tls new --cert a.yaml --key a.yaml --type kubernetes.io/tls --dry-run => created
 2 create secret tls new --cert a.yaml --key a.yaml --type Opaque => has the type kubernetes.io/tls
 0 create cm new --from-file folder --dry-run -o 'jsonpath={.data}' => c.yaml => !below
@@ -343,7 +342,7 @@ def test_the_history_of_an_object_is_shown_and_restored(history_site, row):
 
 
 @parametrize_rows(r"""
-0 logs pod two -c side => ^side 1$
+2 logs pod two -c side => does not take --container
 0 logs two side --tail 1 => \Aside 12\n\Z
 2 logs pod/two side -c main => does not take --container
 2 logs => expected a pod

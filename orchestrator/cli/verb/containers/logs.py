@@ -93,8 +93,6 @@ def select_log_sources(session: CommandSession, options: argparse.Namespace) -> 
         return [source for pod in pods for source in list_pod_sources(pod, options)]
     if not options.what or len(options.what) > 2:
         raise CommandError("expected a pod, a workload such as deploy/web, or -l SELECTOR", code=2)
-    if len(options.what) == 2 and options.container and "/" not in options.what[0]:
-        options.what = ["/".join(options.what)]  # Beside -c, the words are a type and a name.
     if len(options.what) == 2:
         refuse_flags(options, "a container after the pod", "--container", "--all-containers")
         options.container = options.what.pop()

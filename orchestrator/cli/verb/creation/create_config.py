@@ -150,7 +150,7 @@ def collect_secret_values(options: argparse.Namespace) -> tuple[str, dict[str, b
             raise CommandError("create secret tls needs --cert and --key", code=2)
         return "kubernetes.io/tls", {"tls.crt": read_file(options.cert), "tls.key": read_file(options.key)}
     user, password = options.docker_username, options.docker_password
-    if user is None or password is None:
+    if not user or not password:
         raise CommandError("create secret docker-registry needs --docker-username and --docker-password", code=2)
     email = {"email": options.docker_email} if options.docker_email else {}
     entry = {"username": user, "password": password, **email, "auth": b64encode(f"{user}:{password}".encode()).decode()}
