@@ -3,7 +3,7 @@
 It imports neither ``actors`` nor ``orchestrator`` until a test uses one of these fixtures.
 
 - ``loading`` imports their implementation from ``orchestrator.testing``
-- ``seeds`` has the options for seeds
+- ``seeds`` has the option for seeds
 - ``notices`` reports what the tests of a run did not check
 
 PYTEST_DONT_REWRITE
@@ -28,25 +28,19 @@ MARKER_HELP = (
 )
 
 
-def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+def pytest_addoption(parser: pytest.Parser) -> None:
     seeds.add_option(parser)
     notices.add_option(parser)
     text = "let writes take effect in Podium clusters as late as they usually do in Kubernetes"
     parser.addoption("--podium-delays", action="store_true", help=text)
-    if any(name.endswith("conftest.py") for name, _ in pluginmanager.list_name_plugin()):
-        seeds.add_alias(parser)  # A conftest.py loads this plugin, so the next hook will not be called.
 
 
-@pytest.hookimpl(hookwrapper=True)  # The newer style would stop every project with pluggy 1.0.
-def pytest_load_initial_conftests(
-    early_config: pytest.Config, parser: pytest.Parser, args: list[str]
-) -> Iterator[None]:
+@pytest.hookimpl(tryfirst=True)
+def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     # pytest rewrites the asserts of every distribution that has a plugin, which takes seconds without cached bytecode.
     rewritten = getattr(early_config.pluginmanager.rewrite_hook, "_must_rewrite", None)
     if isinstance(rewritten, set):
         rewritten -= {"actors", "orchestrator", "podium"}
-    yield
-    seeds.add_alias_if_used(parser, args)
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -57,13 +57,13 @@ def test_a_hidden_package_fails_only_the_tests_that_need_it(tmp_path, package, f
 @pytest.mark.parametrize("plugins", [["podium"], [ALIAS], [ALIAS, "podium"], ["podium", ALIAS], ["no:podium", ALIAS]])
 def test_the_plugin_loads_by_either_name(tmp_path, plugins):
     arguments = [f"-p{name}" for name in plugins]
-    assert "1 passed in" in run_pytest(tmp_path, {"test_it.py": HAS_PLUGIN}, *arguments, "--seed", "7")
+    assert "1 passed in" in run_pytest(tmp_path, {"test_it.py": HAS_PLUGIN}, *arguments, "--podium-seed", "7")
 
 
 @pytest.mark.parametrize("arguments", [[], ["-ppodium"]])
 def test_a_conftest_loads_the_plugin(tmp_path, arguments):
     files = {"conftest.py": f"pytest_plugins = [{ALIAS!r}]", "test_it.py": HAS_PLUGIN}
-    assert "1 passed in" in run_pytest(tmp_path, files, *arguments, "--seed=7")
+    assert "1 passed in" in run_pytest(tmp_path, files, *arguments, "--podium-seed=7")
 
 
 def test_the_plugin_can_be_disabled(tmp_path):

@@ -66,8 +66,8 @@ RUNNERS = {
         ("-p", "no:asyncio"),
     ),
     "xdist": (PASSING, ("-p", "no:asyncio", "-n", "2")),
-    "a seed": (PASSING, ("--seed", "7")),
-    "a seed under pytest-asyncio": (PASSING, ("-o", "asyncio_mode=auto", "--seed", "7")),
+    "a seed": (PASSING, ("--podium-seed", "7")),
+    "a seed under pytest-asyncio": (PASSING, ("-o", "asyncio_mode=auto", "--podium-seed", "7")),
 }
 
 
@@ -79,9 +79,9 @@ def test_an_async_test_passes_with_every_runner(runner: str, tmp_path: Path) -> 
 
 
 def test_a_failure_is_explained_and_reproducible(tmp_path: Path) -> None:
-    out = run_pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--seed", "7", code=1)
-    again = run_pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--seed", "7", code=1)
-    other = run_pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--seed", "8", code=1)
+    out = run_pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--podium-seed", "7", code=1)
+    again = run_pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--podium-seed", "7", code=1)
+    other = run_pytest_in(tmp_path, FAILING, "-p", "no:asyncio", "--podium-seed", "8", code=1)
     explanation = extract_unmet_message(out)
     assert re.fullmatch(
         r"waited for deployment/web Available: 2 of 3 pods ready\n"
@@ -103,7 +103,7 @@ def test_a_failure_is_explained_and_reproducible(tmp_path: Path) -> None:
 
 def test_every_failure_shows_the_command_that_repeats_it(tmp_path: Path) -> None:
     source = "async def test_it(cluster):\n    await cluster.power_off('node-2')\n    assert 1 == 2\n"
-    out = run_pytest_in(tmp_path, source, "-p", "no:asyncio", "--seed", "7", code=1)
+    out = run_pytest_in(tmp_path, source, "-p", "no:asyncio", "--podium-seed", "7", code=1)
     assert re.search(r"-+ podium: replay -+\npytest test_web\.py::test_it --podium-seed 7\n", out), out
     assert re.search(r"-+ podium: faults -+\n +\d+\.\d{3} s  power off node-2\n", out), out
 
@@ -256,7 +256,7 @@ async def test_it(cluster, kubeconfig):
 """
 
 
-@pytest.mark.parametrize("arguments", [(), ("--seed", "7")])
+@pytest.mark.parametrize("arguments", [(), ("--podium-seed", "7")])
 def test_an_async_test_may_have_virtual_time_and_a_kubeconfig(arguments: tuple[str, ...], tmp_path: Path) -> None:
     assert "1 passed" in run_pytest_in(tmp_path, SERVED, "-p", "no:asyncio", "-p", "no:anyio", *arguments)
 
