@@ -395,7 +395,7 @@ def select_data_dir(options: argparse.Namespace) -> Path:
     data_dir: Path | None = options.data_dir
     if data_dir is None and options.config:
         setting = read_yaml_mapping("config", options.config).get("dataDir")
-        data_dir = existing_paths.find_data_dir(setting, options.config) if isinstance(setting, str) else None
+        data_dir = existing_paths.resolve_data_dir(setting, options.config) if isinstance(setting, str) else None
     return (data_dir or datadir.default_data_dir()).expanduser().absolute()
 
 

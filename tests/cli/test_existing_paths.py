@@ -53,10 +53,12 @@ def test_a_file_of_the_api_server_may_be_in_the_home_directory(configure, tmp_pa
     assert configure("work").apiserver == {"token-auth-file": f"{tmp_path}/tokens.csv"}
 
 
-def test_the_files_of_an_earlier_release_are_found_in_the_working_directory(configure, earlier, capsys):
+def test_a_cluster_in_the_working_directory_is_named_and_opens_by_its_absolute_path(configure, earlier, tmp_path):
+    with pytest.raises(ConfigError, match=f"the cluster is in {earlier}; write that path"):
+        configure("work")
+    (tmp_path / "etc/podium.yaml").write_text(f"{{dataDir: {earlier}, encryptionKeys: store.keys}}")
     config = configure("work")
     assert (config.data_dir, config.encryption_keys) == (earlier, earlier.parent / "store.keys")
-    assert f"keeps using {earlier}; write that path" in capsys.readouterr().err
 
 
 def test_a_cluster_of_another_configuration_in_the_working_directory_is_not_used(configure, earlier, tmp_path):
@@ -65,7 +67,7 @@ def test_a_cluster_of_another_configuration_in_the_working_directory_is_not_used
 
 
 def test_after_one_start_the_key_is_found_from_any_directory(configure, earlier, tmp_path):
-    key_file = configure("work").encryption_keys
+    key_file = configure("work", "--data-dir", str(earlier)).encryption_keys
     record_key_file(earlier, key_file)
     (tmp_path / "etc/store.keys").write_text("a key that a start from this directory has left")
     assert configure("other", "--data-dir", str(earlier)).encryption_keys == key_file
@@ -81,22 +83,10 @@ def test_no_key_is_created_for_a_cluster_whose_key_may_be_elsewhere(configure, e
 
 def test_a_cluster_without_a_key_gets_a_key_beside_its_configuration(configure, earlier, tmp_path):
     record_key_file(earlier, None)
-    assert configure("work").encryption_keys == tmp_path / "etc/store.keys"
+    assert configure("work", "--data-dir", str(earlier)).encryption_keys == tmp_path / "etc/store.keys"
 
 
-def test_after_one_start_the_data_directory_is_found_from_any_directory(configure, earlier):
-    record_key_file(earlier, configure("work").encryption_keys)
-    assert configure("other").data_dir == earlier
-
-
-def test_the_data_directory_of_a_start_above_the_configuration_is_found_from_any_directory(
-    configure, earlier, tmp_path
-):
-    moved = earlier.rename(tmp_path / "data")
-    record_key_file(moved, None)
-    assert configure("other").data_dir == moved
-
-
-def test_a_relative_data_directory_without_a_cluster_is_announced(configure, earlier, tmp_path, capsys):
-    assert configure("other").data_dir == tmp_path / "etc/data"
-    assert f"{tmp_path}/etc/data, which holds no cluster yet; if an earlier release" in capsys.readouterr().err
+def test_a_cluster_that_an_earlier_release_has_noted_is_named_from_any_directory(configure, earlier, tmp_path):
+    (tmp_path / "etc/podium.yaml.working-dir").write_text(str(earlier.parent))
+    with pytest.raises(ConfigError, match=f"the cluster is in {earlier}"):
+        configure("other")
