@@ -14,6 +14,7 @@ from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
+from orchestrator.cli.remote.durations import parse_whole_seconds
 from orchestrator.cluster.host import shutdown_request
 from orchestrator.daemon import datadir
 from orchestrator.daemon.progress import ProgressPrinter, format_duration
@@ -52,9 +53,9 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def parse_grace_period(text: str) -> int:
-    if not text.isdecimal() or int(text) > MAX_GRACE_SECONDS:
+    if text.startswith("-") or parse_whole_seconds(text) > MAX_GRACE_SECONDS:
         raise argparse.ArgumentTypeError(f"expected 0 to {MAX_GRACE_SECONDS}, found {text!r}")
-    return int(text)
+    return parse_whole_seconds(text)
 
 
 def run(options: argparse.Namespace) -> int:

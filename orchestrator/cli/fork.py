@@ -19,7 +19,7 @@ from actors.patterns.tasks import RequestTasks
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
-from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.durations import parse_time_span
 from orchestrator.cli.remote.impersonation import refuse_impersonation
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.daemon.progress import format_duration
@@ -41,7 +41,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.usage = "podium fork [--at MOMENT | --snapshot FILE] [--within DURATION] -- COMMAND [ARGUMENT ...]"
     parser.add_argument(
         "--within",
-        type=parse_duration_argument,
+        type=parse_time_span,
         default=600.0,
         metavar="DURATION",
         help="how long the copy may take to settle after the command, in its own time (default 10m)",

@@ -24,7 +24,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.joining_roles import build_joining_rbac_objects, build_member_rbac_objects
 from orchestrator.cli.remote import session
 from orchestrator.cli.remote.connection import ApiError
-from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.durations import parse_time_span
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.client.nodes.joining import (
     CLUSTER_INFO_PATH,
@@ -62,7 +62,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "--control-plane", action="store_true", help="the machine becomes a member, and gets all keys of the cluster"
     )
     create.add_argument(
-        "--ttl", type=parse_duration_argument, metavar="TIME", help="default 24h, for a member 2h; 0 never ends it"
+        "--ttl", type=parse_time_span, metavar="TIME", help="default 24h, for a member 2h; 0 never ends it"
     )
     create.add_argument("--description", default="", metavar="TEXT", help="what the token is for")
     create.add_argument("-q", "--quiet", action="store_true", help="print the token alone")

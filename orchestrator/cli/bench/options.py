@@ -10,6 +10,7 @@ from pathlib import Path
 
 from orchestrator.bench.cell import CELLS, SCENARIOS
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote.durations import parse_positive_span
 
 RECONCILE_OPTIONS = ("pods", "deployments", "cell", "rounds", "scenario", "seconds", "rate", "services", "share")
 COMMON_OPTIONS = ("nodes", "place", "kubelet_events", "json")
@@ -39,14 +40,6 @@ def parse_positive_number(text: str) -> float:
     if not 0 < number < math.inf:
         raise argparse.ArgumentTypeError(f"expected a number above 0, found {text!r}")
     return number
-
-
-def parse_timeout(text: str) -> float:
-    from orchestrator.cli.remote.durations import parse_duration_argument
-
-    if text.startswith("-") or not (seconds := parse_duration_argument(text)):
-        raise argparse.ArgumentTypeError(f"expected a duration such as 90s, found {text!r}")
-    return seconds
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -97,10 +90,10 @@ def add_run_arguments(parser: argparse.ArgumentParser) -> None:
     add("--ignore", action="append", metavar="NAME", help="run without this unsupported field or measurement")
     add("--connections", type=parse_count, help="the most requests in flight (default 64)")
     add("--no-pod-watch", action="store_true", default=None, help="measure no pods, which saves the server a watch")
-    add("--timeout", type=parse_timeout, metavar="DURATION", help="the time limit of one run (default 4h)")
+    add("--timeout", type=parse_positive_span, metavar="DURATION", help="the time limit of one run (default 4h)")
     add(
         "--stall-timeout",
-        type=parse_timeout,
+        type=parse_positive_span,
         metavar="DURATION",
         help="fail if pods fit on no node and nothing changes for this long (default 10s, with --kubeconfig 5m)",
     )
@@ -113,7 +106,7 @@ def _add_reconcile_arguments(group: argparse._ArgumentGroup) -> None:
     add("--cell", choices=tuple(CELLS), help="take the defaults from this cell of `make bench-reconcile`")
     add("--rounds", type=parse_count, help="repeat the measurement in one process; the first round is cold")
     add("--scenario", choices=SCENARIOS, help="what to do with the pods once they are Ready")
-    add("--seconds", type=parse_positive_number, help="duration of the churn and standing scenarios")
+    add("--seconds", type=parse_positive_span, help="duration of the churn and standing scenarios")
     add("--rate", type=parse_positive_number, help="pods created per second in the churn and standing scenarios")
     add("--services", type=parse_count, help="number of Services in the services scenario")
     add("--share", type=parse_positive_number, help="fraction of the nodes that fail in the failure scenario")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-import math
 import signal
 import sys
 import time
@@ -13,13 +12,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote.durations import parse_positive_span
 
 if TYPE_CHECKING:
     from orchestrator.testing.explore.report import Report
     from orchestrator.testing.explore.search import Search
 
 PROGRESS_SECONDS = 10.0
-SECONDS_BY_UNIT = {"s": 1, "m": 60, "h": 3600}
 SCENARIO_OPTIONS = ("setup", "ignore", "service_account", "upgrade_from", "behaviours", "patience", "deployment")
 
 
@@ -41,10 +40,17 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--upgrade-from", metavar="OLD_COMMAND", help="also report the pods that an upgrade replaces")
     parser.add_argument("--behaviours", type=Path, metavar="FILE", help="what simulated containers do")
     parser.add_argument(
-        "--patience", type=parse_seconds, metavar="TIME", help="the longest silence of a working operator (default 30s)"
+        "--patience",
+        type=parse_positive_span,
+        metavar="TIME",
+        help="the longest silence of a working operator (default 30s)",
     )
     parser.add_argument(
-        "--budget", type=parse_seconds, default=0.0, metavar="TIME", help="end the search after this time, as in 10m"
+        "--budget",
+        type=parse_positive_span,
+        default=0.0,
+        metavar="TIME",
+        help="end the search after this time, as in 10m",
     )
     parser.add_argument(
         "--jobs", type=int, default=0, metavar="N", help="plans that run at once (default: 3 for each core)"
@@ -56,16 +62,6 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         metavar="FOLDER",
         help="for report.html, report.json, junit.xml and the logs of failed plans (default podium-explore)",
     )
-
-
-def parse_seconds(text: str) -> float:
-    try:
-        seconds = float(text[:-1]) * SECONDS_BY_UNIT[text[-1]] if text[-1:] in SECONDS_BY_UNIT else float(text)
-    except ValueError:
-        seconds = 0.0
-    if not 0 < seconds < math.inf:
-        raise argparse.ArgumentTypeError(f"expected a time such as 30s or 10m, found {text!r}")
-    return seconds
 
 
 def run(options: argparse.Namespace) -> int:

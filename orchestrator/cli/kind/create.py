@@ -15,6 +15,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.kind import ownership
 from orchestrator.cli.kind.operations import merge_kubeconfig, remove_cluster, report
 from orchestrator.cli.kind.ownership import KindCluster
+from orchestrator.cli.remote.durations import parse_time_span
 from orchestrator.private_files import write_private_file
 
 if TYPE_CHECKING:
@@ -65,11 +66,9 @@ def create_cluster(options: argparse.Namespace) -> None:
 
 
 def _parse_wait(text: str) -> float:
-    from orchestrator.apimachinery.durations import parse_duration_with_days
-
     try:
-        return 0.0 if text == "0" else parse_duration_with_days(text)
-    except ValueError:
+        return parse_time_span(text)
+    except argparse.ArgumentTypeError:
         raise CommandError(f"--wait: expected a duration such as 30s or 5m, found {text!r}") from None
 
 

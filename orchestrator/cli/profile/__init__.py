@@ -11,7 +11,7 @@ from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.profile.flame_graph import render_flame_graph
 from orchestrator.cli.remote.connection import REQUEST_SECONDS, ApiConnection, ApiError, Object
-from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.durations import parse_time_span
 from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation
 from orchestrator.cli.status import find_running_daemon
 from orchestrator.daemon import datadir
@@ -25,7 +25,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     add_data_dir_arguments(parser, default=datadir.default_data_dir(), positional=True)
     parser.add_argument("--kubeconfig", metavar="FILE", help="profile the Podium cluster of this kubeconfig instead")
     parser.add_argument(
-        "--duration", type=parse_duration_argument, default=10.0, help="how long to sample (default 10s, at most 2m)"
+        "--duration", type=parse_time_span, default=10.0, help="how long to sample (default 10s, at most 2m)"
     )
     parser.add_argument(
         "--report",

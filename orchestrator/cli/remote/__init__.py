@@ -7,8 +7,7 @@ aiohttp takes longer than a whole ``podium get``. Only ``sockets`` (exec, port-f
 In reading order: ``access`` (selects the kubeconfig), ``connection`` (sends a request), ``resource`` and ``discovery``
 (served resources), ``session`` (the state of one run), ``arguments`` (parses ``deploy/web svc``), ``manifests``
 (``-f``, ``-k``), ``selection`` (the objects that these arguments and the selectors choose), ``local_patch`` (for dry
-runs), ``ownership`` (fields that kubectl has set),
-``apply_preview`` (the dry run of an apply with several requests), ``openapi`` (the server's schema of a kind),
-``pods`` (finds a pod of a workload), ``watching``, ``durations`` (``5m``), ``point_in_time``
+runs), ``ownership`` (fields that kubectl has set), ``apply_preview`` (the dry run of their adoption), ``openapi`` (the
+server's schemas), ``pods`` (finds a pod of a workload), ``watching``, ``durations`` (``5m``), ``point_in_time``
 (``--at``), ``impersonation`` (``--as``), ``sockets``. Next on the path: ``orchestrator.apiserver``.
 """

@@ -1,4 +1,4 @@
-"""Durations in Go's format as arguments: ``30s``, ``5m``, ``1h30m``."""
+"""The argparse types of all durations: ``90``, ``30s``, ``1h30m`` or ``7d``. They differ only in their ranges."""
 
 from __future__ import annotations
 
@@ -23,19 +23,30 @@ def add_timeout_argument(parser: argparse.ArgumentParser) -> None:
 
 
 def parse_time_span(text: str) -> float:
-    """An argparse type for a duration that is no timeout, and so cannot be negative."""
+    """The seconds of a duration of 0 or more. A bare number means seconds."""
     if text.startswith("-"):
         raise argparse.ArgumentTypeError(f"expected 0 or more, found {text}")
-    return parse_duration_argument(text)
-
-
-def parse_duration_argument(text: str) -> float:
-    """An argparse type. As in kubectl, a bare number means seconds and a negative duration means one week."""
-    if re.fullmatch(r"\d+(\.\d+)?", text):
+    if re.fullmatch(r"\d+\.?\d*|\.\d+", text):
         return float(text)
-    if text.startswith("-"):
-        return WEEK_SECONDS
     try:
         return parse_duration_with_days(text)
     except ValueError as error:
         raise argparse.ArgumentTypeError(str(error)) from error
+
+
+def parse_positive_span(text: str) -> float:
+    if text.startswith("-") or not (seconds := parse_time_span(text)):
+        raise argparse.ArgumentTypeError(f"expected a duration above 0, such as 90s, found {text!r}")
+    return seconds
+
+
+def parse_whole_seconds(text: str) -> int:
+    if not (seconds := parse_time_span(text)).is_integer():
+        raise argparse.ArgumentTypeError(f"expected whole seconds, found {text!r}")
+    return int(seconds)
+
+
+def parse_duration_argument(text: str) -> float:
+    """A timeout of a verb. As in kubectl, a negative duration means one week."""
+    seconds = parse_time_span(text.removeprefix("-"))
+    return WEEK_SECONDS if text.startswith("-") else seconds

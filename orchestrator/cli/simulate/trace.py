@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.durations import parse_time_span
 from orchestrator.cli.show.progress_line import ProgressLine
 from orchestrator.terminal.table import format_table
 
@@ -183,10 +183,8 @@ def _parse_goal(options: argparse.Namespace) -> WaitGoal | None:
     percentile = 100.0 if options.percentile is None else options.percentile
     if not 0 < percentile <= 100:
         raise CommandError(f"--percentile: expected more than 0 and at most 100, found {percentile:g}", code=2)
-    if options.max_wait.startswith("-"):
-        raise CommandError(f"--max-wait: expected a duration such as 30s or 5m, found {options.max_wait}", code=2)
     try:
-        return WaitGoal(parse_duration_argument(options.max_wait), percentile)
+        return WaitGoal(parse_time_span(options.max_wait), percentile)
     except argparse.ArgumentTypeError as error:
         raise CommandError(f"--max-wait: {error}", code=2) from error
 

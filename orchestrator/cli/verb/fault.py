@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import argparse
 import sys
+from contextlib import suppress
 from typing import Any
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
+from orchestrator.cli.remote.durations import parse_time_span, parse_whole_seconds
 from orchestrator.cli.remote.session import CommandSession
 
 FAULTS_PATH = "/podium/v1/faults"
@@ -18,6 +20,8 @@ FAULTS_DISABLED_MESSAGE = (
 )
 OPTIONS = ("who", "verb", "path", "times", "retry_after", "applied", "silent", "message", "fields", "nth")
 POD_OPTIONS = ("phase", "container", "seconds")
+TIMED_FAULTS = ("delay", "time_out", "outage", "slow_disk", "clock_skew")
+"""The faults whose last argument is a duration."""
 NODE_FAULTS = ("kill", "power-off", "revive", "partition", "clock-skew")
 
 
@@ -44,7 +48,9 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--times", type=int, metavar="N", help="end the fault after N effects (default: at heal; fail-pod: 1)"
     )
-    parser.add_argument("--retry-after", type=int, metavar="SECONDS", help="refuse: the header Retry-After")
+    parser.add_argument(
+        "--retry-after", type=parse_whole_seconds, metavar="SECONDS", help="refuse: the header Retry-After"
+    )
     parser.add_argument("--applied", action="store_true", default=None, help="time-out: perform the request anyway")
     parser.add_argument("--silent", action="store_true", default=None, help="cut-watches: do not notify the watcher")
     parser.add_argument("--fields", metavar="PATHS", help="fail-write: only a write that changes these fields")
@@ -52,13 +58,13 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--after",
         dest="after_seconds",
-        type=float,
+        type=parse_time_span,
         metavar="SECONDS",
         help="fail-pod: once the pod has run for this long",
     )
     parser.add_argument("--phase", help="fail-pod: wait for this phase of the pod (default Running)")
     parser.add_argument("--container", metavar="NAME", help="fail-pod oom-kill: the container (default: the first)")
-    parser.add_argument("--seconds", type=float, help="fail-pod: how long the node or the API server fails")
+    parser.add_argument("--seconds", type=parse_time_span, help="fail-pod: how long the node or the API server fails")
     parser.add_argument("--message", help="refuse, fail-pull: the text of the error")
     sessions.add_cluster_arguments(parser)
 
@@ -106,6 +112,9 @@ def build_fault_request(options: argparse.Namespace) -> dict[str, Any]:
     if options.after_seconds is not None:  # ``options.after`` has the words after ``--``.
         fault_options["after"] = options.after_seconds
     fault_arguments = list(options.arguments)
+    if fault in TIMED_FAULTS and fault_arguments and fault_arguments[-1][-1].isalpha():
+        with suppress(argparse.ArgumentTypeError):  # The server explains what the fault expects.
+            fault_arguments[-1] = str(parse_time_span(fault_arguments[-1]))
     if fault == "fail_pod" and options.namespace and fault_arguments:
         pod = fault_arguments[1] if len(fault_arguments) > 1 else "*"
         if "/" in pod:
