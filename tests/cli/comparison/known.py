@@ -71,6 +71,7 @@ DIFFERENCES = (
         refuses,
     ),
     Difference("`label` and `annotate` refuse a change beside `--list`", r"k=v --list", refuses),
+    Difference("`taint` refuses a name beside `-l`", r"^taint .*node-1 -l", refuses),
     Difference("`-o wide` is refused before a write, not after it", r"^(?!get).* -o wide", refuses),
     Difference(
         "a client dry run fails if the real command would fail",
@@ -125,6 +126,7 @@ DIFFERENCES = (
 EXAMPLES = """
     delete secrets --all -l app=a
     taint node-1 k=2:NoSchedule
+    taint nodes node-1 -l zone=b k=1:NoSchedule
     exec p echo a
     annotate -k overlay k=v
     logs two side -c ''

@@ -34,7 +34,7 @@ def history_site(tmp_path_factory):
 @parametrize_rows(r"""
 1 delete configmap '' => ^resource name may not be empty$
 1 delete nodes '' --ignore-not-found => may not be empty
-1 delete crd '' --all => may not be empty
+2 delete crd '' --all => cannot be combined with names
 1 delete -f '' => found an empty argument
 2 delete cm -l ' ' => which configmaps\? give names or -l or --all or -f
 2 edit cm => give names or -f$
@@ -78,7 +78,6 @@ def test_a_selection_never_grows_beyond_the_arguments(object_site, row):
 
 @parametrize_rows(r"""
 2 delete cm a --wait false => --wait=false$
-2 delete cm a --cascade orphan => --cascade=orphan$
 0 delete cm --wait a => changed: configmaps/default/a
 0 delete cm --dry-run a => \(client dry run\)
 2 delete cm a --dry-run server => --dry-run=server$

@@ -119,7 +119,7 @@ MANIFESTS = {
 2 cordon => give names or -l SELECTOR
 2 logs p --all-containers main => does not take --all-containers
 0 apply -f @managed => changed: configmaps/default/a
-1 diff -f @large => \d+ more => !key29
+1 diff -f @large => key29: none => !more
 1 apply -f @expression && expose deploy/new => cannot have the matchExpressions => changed: deployments/default/new
 0 expose -f @shop --dry-run -o yaml => namespace: shop
 1 exec -f @pods -R -- true => expected one object in the manifest, found 2
