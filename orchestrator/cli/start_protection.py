@@ -19,7 +19,8 @@ def check_dropped_options(current: last_start.StartOptions, config: ClusterConfi
         remedy = "give all options of the cluster, and --forget-options"
         raise ConfigError(str(data_dir / last_start.FILE), f"the options of the last start are damaged; {remedy}")
     last = last_start.load_absolute_options(data_dir)
-    if not last and (data_dir.parent / datadir.FOUNDERS_FILE).exists():
+    is_member = data_dir in datadir.list_member_directories(data_dir.parent)
+    if current and not last and is_member and (data_dir.parent / datadir.FOUNDERS_FILE).exists():
         last = last_start.load_absolute_options(data_dir.parent)
     dropped = last_start.find_dropped_options(last, current)
     if lost := {name: value for name, value in dropped.items() if _loses_protection(name, value, config)}:

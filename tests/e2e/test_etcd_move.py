@@ -71,7 +71,7 @@ def test_a_killed_cluster_moves_and_goes_back_with_rising_revisions(site):
     site.kill("first")
     for _ in range(2):
         assert "loses all later writes" in site.manage("first", *site.move)
-    site.expect_refusal("--undo", "first", *UP)
+    site.expect_refusal("--undo", "first", *UP, "--forget-options")
     site.manage("first", "up", "--detach")
     assert site.list_uids("first") == uids
     assert '"code":410' in site.watch_from("first", before)
@@ -131,7 +131,7 @@ def test_neither_copy_starts_after_an_interruption_until_the_move_is_repeated(si
     monkeypatch.setattr(EtcdMove, "_put_value", fail_at_last_object)
     assert main([*site.move, "--data-dir", str(site.folder / "first")]) == 1
     site.expect_refusal("is incomplete", "first", "up", "--detach")
-    site.expect_refusal("set the log", "first", *UP)
+    site.expect_refusal("set the log", "first", *UP, "--forget-options")
     site.manage("first", *site.move)
     site.manage("first", "up", "--detach")
     assert site.list_uids("first") == uids

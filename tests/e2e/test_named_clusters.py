@@ -104,7 +104,7 @@ def test_three_clusters_run_at_once_and_keep_their_addresses(machine):
         machine.podium("down", name, "--grace-period", "0")
     assert machine.wait_for_traffic("two") == urls["two"]
     for name in ("three", "one"):
-        machine.podium("up", name, "--detach")
+        machine.podium("up", name, "--detach", "--keep-context")
         assert machine.wait_for_traffic(name) == urls[name]
     assert (machine.home / ".kube/config").read_text() == before
 
