@@ -11,7 +11,10 @@ stringData: {password: correct-horse}
 ---
 apiVersion: v1
 kind: Pod
-metadata: {name: reader, labels: {app: reader}}
+metadata:
+  name: reader
+  labels: {app: reader}
+  annotations: {podium.dev/uses-podium-root: "true"}  # for process pods on machines that cannot mount volumes
 spec:
   terminationGracePeriodSeconds: 1
   containers:

@@ -15,7 +15,9 @@ spec:
   replicas: 2
   selector: {matchLabels: {app: ledger}}
   template:
-    metadata: {labels: {app: ledger}}
+    metadata:
+      labels: {app: ledger}
+      annotations: {podium.dev/uses-podium-root: "true"}  # for process pods on machines that cannot mount volumes
     spec:
       terminationGracePeriodSeconds: 1
       containers:

@@ -107,7 +107,7 @@ def read_node_settings(section: Section, node: str = "") -> NodeSettings:
         images=_read_image_policy(values, path),
         shutdown=_read_shutdown_stages(values, path),
         eviction_soft=_read_soft_eviction(values, path),
-        strict_confinement=values.get("strictConfinement", False),
+        strict_confinement=values.get("strictConfinement", DEFAULT_SETTINGS.strict_confinement),
         max_restart_seconds=values.get("crashLoopBackOff", {}).get(
             MAX_RESTART_KEY, DEFAULT_SETTINGS.max_restart_seconds
         ),

@@ -54,6 +54,10 @@ PROCESS_REMEDY = (
     "The process runtime runs the programs of the machine, not those of the image. Correct the command, or install "
     "the program. Or see how this machine can run real containers: podium doctor"
 )
+MOUNT_PATH_REMEDY = (
+    "Choose another mountPath, permit user namespaces or use a container engine. If the program looks for its volumes "
+    "below $PODIUM_ROOT, give the pod the annotation podium.dev/uses-podium-root=true."
+)
 PULL_SECONDS = 300.0
 """How long the pull of an image may take before it counts as a problem."""
 PULL_OUTCOMES = ("Pulled", "Failed", "UsingLocalImage")
@@ -186,6 +190,11 @@ def suggest_setup_remedy(reason: str, message: str) -> str:
         return "Check the pod's ResourceClaims, and the pod of their DRA driver on the node."
     if reason != "FailedCreatePodSandBox":
         return "Create what is missing, or correct spec.volumes."
+    if "strictConfinement" in message:
+        return (
+            "Permit user namespaces or use a container engine. To run pods that can read and write your files, put "
+            "`kubelet: {strictConfinement: false}` into the configuration file, and restart the cluster."
+        )
     if "does not support" in message:
         return "Remove the field, or run the pod on a node with another runtime."
     if "address already in use" in message.lower() or "port is already allocated" in message:
@@ -272,6 +281,8 @@ def _explain_config_error(pod: Object, container: Object, waiting: Object) -> Se
     ):
         return RootCause(f"{prefix} cannot be created: {missing.clause}", missing.remedy, culprit=missing.awaited)
     detail = to_clause(waiting.get("message") or waiting["reason"])
+    if "$PODIUM_ROOT" in detail:
+        return RootCause(f"{prefix} cannot be created: {detail}", MOUNT_PATH_REMEDY)
     if "not found" in detail or "find key" in detail:
         sentence = f"{prefix} waits for the next attempt of its node; the last attempt failed with: {detail}"
         return RootCause(sentence, "If that object exists now, wait. Otherwise create it.")

@@ -137,6 +137,9 @@ class Cluster(ClusterVerbs):
             if isinstance(loop, DeterministicLoop):
                 raise ConfigError("clock", '"auto" follows HTTPS clients, which a deterministic loop cannot serve')
             clock, serve = "virtual", serve or True
+        kubelet = {} if normal_events else {"normalEvents": False}
+        if runtime in ("process", "auto"):  # The author asks for this runtime to run their own programs.
+            kubelet["strictConfinement"] = False
         config = ClusterConfig(
             data_dir=Path(data_dir) if data_dir is not None else None,
             nodes=nodes,
@@ -148,7 +151,7 @@ class Cluster(ClusterVerbs):
             history=ArchiveRetention() if history else None,
             service_cidr=service_cidr,
             load_balancer_addresses=load_balancer_addresses,
-            kubelet={} if normal_events else {"normalEvents": False},
+            kubelet=kubelet,
             apiserver=feature_flags,
             delays=delays,
         )

@@ -93,8 +93,8 @@ class NodeSettings(msgspec.Struct, frozen=True):
     If empty, the node does not watch for a shutdown.
     """
     eviction_soft: SoftEviction = SoftEviction()
-    strict_confinement: bool = False
-    """Whether the process runtime confines all pods as it does those of ``restricted`` namespaces."""
+    strict_confinement: bool = True
+    """Whether the process runtime keeps all pods from the user's files, and not only those of restricted namespaces."""
     normal_events: bool = True
     """Whether to record Events such as Pulled, Created and Started, in addition to warnings, and to write the last
     status of every simulated pod that is deleted."""

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import os
-import subprocess
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.e2e.daemon import Daemon
+from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.ordinary import OrdinaryDaemon, ordinary_user
-from tests.e2e.release_trees import release_tree  # noqa: F401
-from tests.e2e.releases import run_python
+from tests.e2e.releases import RELEASES, extract_release, run_python
 from tests.e2e.space import NamespaceClient
-from tests.e2e.workloads import pod, shell
+from tests.e2e.workloads import deployment, pod, shell
+from tests.support.forbid import build_prefix
 
 pytestmark = [
     pytest.mark.nightly,
@@ -43,20 +43,67 @@ def list_passwords(daemon: Daemon, space: NamespaceClient, name: str) -> list[Pa
     return [path.resolve() for path in daemon.data_dir.glob(f"nodes/*/volumes/{uid}/volumes/db/password")]
 
 
-def test_pods_of_an_ordinary_user_are_confined_by_the_level_of_their_namespace(newest_kubectl: Path) -> None:
+@pytest.mark.parametrize("settings", ["{}", "kubelet: {strictConfinement: false}"])
+def test_pods_see_the_users_files_only_if_a_setting_and_their_namespace_permit_it(newest_kubectl, settings):
     with ordinary_user(docker=False) as user:
         (user.home / "diary").write_text("diary\n")
         daemon = OrdinaryDaemon(user, "data", "process", newest_kubectl)
         script = f"cat {daemon.data_dir}/pki/ca.key {user.home}/diary db/password 2>/dev/null; true"
         try:
-            daemon.up()
-            for level, expected in (("privileged", "diary\ntiger-lily"), ("baseline", "tiger-lily")):
+            (user.home / "podium.yaml").write_text(settings)
+            daemon.up("--config", "podium.yaml")
+            for level, expected in (
+                ("privileged", "diary\n" * ("false" in settings) + "tiger-lily"),
+                ("baseline", "tiger-lily"),
+            ):
                 space = open_namespace(daemon, level, level)
                 space.apply(build_pod("app"))
                 space.ready("app")
                 assert space.exec("app", script) == expected
         finally:
             daemon.remove()
+
+
+@contextmanager
+def start_without(calls, kubectl, settings="{}"):
+    """Yields an ordinary user's daemon on a kernel that refuses ``calls``, and the output of its start."""
+    with ordinary_user(docker=False) as user:
+        user.switch = [*build_prefix(*calls), *user.switch]
+        (user.home / "podium.yaml").write_text(settings)
+        daemon = OrdinaryDaemon(user, ".podium", "process", kubectl)
+        try:
+            yield daemon, daemon.up("--config", "podium.yaml")
+        finally:
+            daemon.remove()
+
+
+def read_output(daemon, *arguments):
+    """``why`` and ``doctor`` may fail when they find a problem."""
+    try:
+        return daemon.podium(*arguments)
+    except CommandFailed as failure:
+        return failure.output
+
+
+def test_where_the_kernel_cannot_confine_a_pod_waits_and_the_commands_name_the_setting(newest_kubectl):
+    with start_without(("unshare", "landlock_create_ruleset"), newest_kubectl) as (daemon, output):
+        assert "strictConfinement: false" in output
+        assert "strictConfinement: false" in read_output(daemon, "doctor")
+        NamespaceClient(daemon, "team").apply(pod("app", shell("process", "true")))
+        why = ("why", "pod/app", "-n", "team", "--kubeconfig", str(daemon.kubeconfig))
+        daemon.wait("the cause", lambda: "strictConfinement: false" in read_output(daemon, *why))
+
+
+def test_with_landlock_alone_replicas_share_a_port_and_a_pod_waits_for_its_volume(newest_kubectl):
+    settings = "images: {example/site: [python3, -m, http.server, '8080']}"
+    with start_without(("unshare",), newest_kubectl, settings) as (daemon, _):
+        space = open_namespace(daemon, "team", "privileged")
+        probe = {"httpGet": {"port": 8080}, "periodSeconds": 1}
+        site = deployment("site", {"name": "site", "image": "example/site", "readinessProbe": probe}, 2)
+        space.apply(site, build_pod("app"))
+        space("wait", "deployment/site", "--for", "jsonpath={.status.readyReplicas}=2", "--timeout", "60s")
+        why = ("why", "pod/app", "-n", "team", "--kubeconfig", str(daemon.kubeconfig))
+        daemon.wait("the cause", lambda: "podium.dev/uses-podium-root=true" in read_output(daemon, *why))
 
 
 def test_secrets_end_with_their_pod_even_if_the_daemon_crashed(tmp_path: Path, newest_kubectl: Path) -> None:
@@ -88,22 +135,36 @@ def test_secrets_end_with_their_pod_even_if_the_daemon_crashed(tmp_path: Path, n
         daemon.down("--grace-period", "0")
 
 
-def test_a_pod_of_an_earlier_release_is_adopted(release_tree: Path, tmp_path: Path, newest_kubectl: Path) -> None:  # noqa: F811
+@pytest.mark.parametrize("level", ["privileged", "baseline"])
+def test_a_pod_of_the_last_release_is_adopted_and_its_successor_uses_its_claim(tmp_path, newest_kubectl, level):
     daemon = Daemon(tmp_path / "data", "process", newest_kubectl)
+    (tmp_path / "release").mkdir()
+    release_tree = extract_release(RELEASES[-1], tmp_path / "release")
     options = ("--data-dir", str(daemon.data_dir), "--runtime", "process", "--listen", "127.0.0.1:0")
     script = "echo $PASSWORD; cat db/password"
+    size = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": size}
+    app = build_pod(
+        "app",
+        "umask 077; echo run >>/other/runs; date +%N; until rm /other/stop 2>&-; do sleep 0.1; done",
+        securityContext={"runAsUser": 1000},
+    )
+    app["spec"]["volumes"][1] = {"name": "other", "persistentVolumeClaim": {"claimName": "data"}}
     try:
         run_python(release_tree, "-m", "orchestrator.cli.main", "up", "--detach", *options)
-        space = open_namespace(daemon, "team", "baseline")
-        space.apply(build_pod("app", "date +%N; exec sleep 6001", securityContext={"runAsUser": 1000}))
+        space = open_namespace(daemon, "team", level)
+        space.apply(claim, app)
         space.ready("app")
         first_log = space.wait("the log", lambda: space("logs", "app"))
         daemon.kill()
         daemon.up()
         assert space.wait("an exec", lambda: space.exec("app", script)) == "tiger-lily\ntiger-lily"
         assert space("logs", "app") == first_log
-        subprocess.run(["pkill", "-KILL", "--full", "--exact", "sleep 6001"], check=True)
+        (next(daemon.data_dir.glob("claims/*/runs")).parent / "stop").touch()
         space("wait", "pod/app", "--for", "jsonpath={.status.containerStatuses[0].restartCount}=1", "--timeout", "60s")
-        assert space.wait("an exec", lambda: space.exec("app", script)) == "tiger-lily\ntiger-lily"
+        space.wait("the second run", lambda: space.exec("app", "cat /other/runs") == "run\n" * 2)
+        space("delete", "pod", "app")
+        space.apply(app)
+        space.wait("the successor", lambda: space.exec("app", "cat /other/runs") == "run\n" * 3)
     finally:
         daemon.down("--grace-period", "0")

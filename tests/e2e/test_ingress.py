@@ -5,7 +5,6 @@ from __future__ import annotations
 import socket
 import ssl
 import subprocess
-import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -148,7 +147,7 @@ def read_peak_memory_bytes(pid: int) -> int:
 def test_an_upload_of_a_gigabyte_takes_no_memory(space: NamespaceClient) -> None:
     probe = {"tcpSocket": {"port": 8080}, "periodSeconds": 1}
     address = {"name": "POD_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}
-    sink = shell("process", f'exec {sys.executable} -c "$0"', readinessProbe=probe, env=[address], args=[SINK])
+    sink = shell("process", 'exec /usr/bin/python3 -c "$0"', readinessProbe=probe, env=[address], args=[SINK])
     space.apply(pod("sink", sink), service("sink", ports=[{"port": 80, "targetPort": 8080}]))
     space("create", "ingress", "sink", "--rule=sink.test/=sink:80")
     space.ready("sink")

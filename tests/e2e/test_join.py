@@ -87,8 +87,9 @@ def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Pa
     taints = "registerWithTaints: [{key: far, effect: NoSchedule}]"
     (tmp_path / "first.yaml").write_text(f"kubelet: {{{taints}, labels: {{rack: b}}}}")
     (tmp_path / "second.yaml").write_text("kubelet: {staticPodPath: manifests}")
-    container = workloads.shell("process", f"echo began >> {tmp_path}/log; exec sleep 1000")
-    (manifests / "agent.json").write_text(json.dumps(workloads.pod("agent", container)))
+    agent = workloads.build_pod("agent", "echo began >>/log; exec sleep 1000", {"/log": tmp_path / "log"})
+    agent["spec"]["terminationGracePeriodSeconds"] = 1
+    (manifests / "agent.json").write_text(json.dumps(agent))
     (tmp_path / "log").touch()
     with create_machines(2) as (server, other):
 

@@ -64,6 +64,11 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
             await runtime.remove_pod(pod.uid)
 
 
+def use_podium_root(pod):
+    pod["metadata"]["annotations"] = {"podium.dev/uses-podium-root": "true"}
+    return pod
+
+
 async def wait_for_phase(client: Client, phase: str, *, ready: bool = False, name: str = "web") -> dict[str, Any]:
     async def read_matching_status() -> dict[str, Any] | None:
         status: dict[str, Any] = (await client.get(PODS, name, "default"))["status"]
@@ -98,7 +103,7 @@ async def test_environment_and_files_come_from_config_maps_and_secrets(node: Nod
         volumeMounts=[{"name": "secret", "mountPath": "/etc/secret"}],
     )
     volumes = [{"name": "secret", "secret": {"secretName": "s"}}]
-    await client.create(PODS, manifest(app, volumes=volumes, restartPolicy="Never"))
+    await client.create(PODS, use_podium_root(manifest(app, volumes=volumes, restartPolicy="Never")))
     await wait_for_phase(client, "Succeeded")
     [pod] = await runtime.pods()
     text = b"".join([chunk async for chunk in runtime.logs(pod.containers[0].id, LogOptions())])
@@ -151,7 +156,9 @@ async def test_volumes_that_could_not_be_removed_are_removed_later(
         raise PermissionError("not now")
 
     app = container(image="podium/sh", command=["true"], volumeMounts=[{"name": "data", "mountPath": "/data"}])
-    await client.create(PODS, manifest(app, volumes=[{"name": "data", "emptyDir": {}}], restartPolicy="Never"))
+    await client.create(
+        PODS, use_podium_root(manifest(app, volumes=[{"name": "data", "emptyDir": {}}], restartPolicy="Never"))
+    )
     await wait_for_phase(client, "Succeeded")
     with monkeypatch.context() as patch:
         patch.setattr(shutil, "rmtree", refuse_volumes)

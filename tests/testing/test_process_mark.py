@@ -58,14 +58,29 @@ def test_a_pod_calls_the_api_with_its_in_cluster_configuration(cluster):
 
 @pytest.mark.slow
 @pytest.mark.cluster(runtime="process", nodes=1, images={"job": ["true"]})
-def test_an_event_says_where_a_volume_is_that_would_hide_the_program(cluster):
-    cluster.apply(build_pod([{"name": "v", "emptyDir": {}}], volumeMounts=[{"name": "v", "mountPath": "/usr"}]))
-    [message] = block_until(
-        lambda: [event["message"] for event in cluster.list("events") if event["reason"] == "MountPathUnavailable"],
-        timeout_seconds=60,
-        description="the Event",
-    )
-    assert "/usr is at $PODIUM_ROOT/usr" in message
+def test_a_volume_that_would_hide_the_program_blocks_the_pod_until_it_is_annotated(cluster):
+    def wait_for_event(reason):
+        return block_until(
+            lambda: [event["message"] for event in cluster.list("events") if event["reason"] == reason],
+            timeout_seconds=60,
+            description=reason,
+        )[0]
+
+    pod = build_pod([{"name": "v", "emptyDir": {}}], volumeMounts=[{"name": "v", "mountPath": "/usr"}])
+    cluster.apply(pod)
+    assert "podium.dev/uses-podium-root=true" in wait_for_event("FailedMount")
+    assert cluster.get("pod/job")["status"]["phase"] == "Pending"
+    pod["metadata"]["annotations"] = {"podium.dev/uses-podium-root": "true"}
+    cluster.apply(pod)
+    assert "/usr is at $PODIUM_ROOT/usr" in wait_for_event("MountPathUnavailable")
+
+
+@pytest.mark.slow
+@pytest.mark.cluster(runtime="process", nodes=1, images={"job": ["cat"]})
+def test_a_pod_of_an_embedded_cluster_reads_the_files_of_its_author(cluster):
+    cluster.apply(build_pod(command=["cat", __file__]))
+    cluster.wait("pod/job", lambda pod: pod["status"]["phase"] in ("Succeeded", "Failed"), timeout=120)
+    assert cluster.get("pod/job")["status"]["phase"] == "Succeeded"
 
 
 @pytest.mark.slow

@@ -95,10 +95,13 @@ def _check_runtime(runtime: str, *, uses_podman: bool) -> Iterator[Finding]:
     else:
         yield report_warning(engine, docker_problem.reason, f"for real containers, {docker_problem.remedy}")
     if runtime == "process" or (not runtime and docker_problem):
-        from orchestrator.kubelet.runtime.process.isolation.kernel_support import detect_kernel_support
+        from orchestrator.kubelet.runtime.process.isolation.kernel_support import WAY_OUT, detect_kernel_support
 
-        if limits := detect_kernel_support().describe_limits():
-            yield report_warning("process runtime", limits, "permit user namespaces, or use the docker runtime")
+        kernel, remedy = detect_kernel_support(), "permit user namespaces, or use the docker runtime"
+        if reason := kernel.explain_missing_strictness(trusted=True):
+            yield report_warning("process runtime", f"{reason}, so by default pods wait", f"{remedy}; {WAY_OUT}")
+        elif limits := kernel.describe_limits(strict=True):
+            yield report_warning("process runtime", limits, remedy)
 
 
 def _check_storage(engine: DockerEngine) -> Iterator[Finding]:

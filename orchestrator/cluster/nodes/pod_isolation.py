@@ -29,7 +29,7 @@ def build_isolation_policy(config: ClusterConfig) -> IsolationPolicy:
     if config.backup is not None:
         destination = config.backup.destination
         hidden += [config.backup.encryption_key, Path(destination) if os.path.isabs(destination) else None]
-    return IsolationPolicy(detect_kernel_support(), tuple(path for path in hidden if path is not None))
+    return IsolationPolicy(detect_kernel_support(config.data_dir), tuple(path for path in hidden if path is not None))
 
 
 def build_strictness_policy(config: ClusterConfig, settings: NodeSettings, kernel: KernelSupport) -> StrictnessPolicy:

@@ -38,6 +38,7 @@ from orchestrator.kubelet.pods.resize import container_size
 from orchestrator.kubelet.runtime.errors import ClaimFailure, RuntimeFailure
 from orchestrator.kubelet.runtime.image_user import check_user
 from orchestrator.kubelet.runtime.runtime import (
+    PODIUM_ROOT_ANNOTATION,
     ContainerConfig,
     Device,
     MachineInfo,
@@ -99,10 +100,10 @@ class ConfigBuilder:
         self._strictness = strictness
 
     async def needs_secrets_on_disk(self, pod: Pod) -> bool:
-        return self._strictness is not None and not self._strictness.secrets_in_memory and await self._is_strict(pod)
-
-    async def _is_strict(self, pod: Pod) -> bool:
-        return self._strictness is not None and await self._strictness.applies_to(pod, self._sources)
+        strictness = self._strictness
+        if strictness is None or strictness.secrets_in_memory:
+            return False
+        return await strictness.is_required_for(pod, self._sources)
 
     async def build_sandbox_config(self, pod: Pod, obj: Object, *, attempt: int) -> SandboxConfig:
         if self.claims is not None:
@@ -127,7 +128,11 @@ class ConfigBuilder:
             handler=handler,
             addresses=tuple(filter(None, addresses)),
         )
-        return msgspec.structs.replace(sandbox_config, strict=await self._is_strict(pod))
+        if self._strictness is None:
+            return sandbox_config
+        is_required = await self._strictness.is_required_for(pod, self._sources)
+        strict = is_required or self._strictness.everywhere
+        return msgspec.structs.replace(sandbox_config, strict=strict, trusted=not is_required)
 
     async def build_container_config(
         self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None
@@ -195,6 +200,7 @@ class ConfigBuilder:
             termination_message_policy=container.get("terminationMessagePolicy") or "File",
             log_rotation=self._config.settings.log_rotation,
             cdi_devices=await self._list_cdi_devices(pod, name, grants),
+            uses_podium_root=(obj["metadata"].get("annotations") or {}).get(PODIUM_ROOT_ANNOTATION) == "true",
         )
 
     async def _list_cdi_devices(self, pod: Pod, name: str, grants: list[DeviceAllocation]) -> tuple[str, ...]:

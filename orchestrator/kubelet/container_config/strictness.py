@@ -19,12 +19,12 @@ class StrictnessPolicy(msgspec.Struct, frozen=True):
     """Whether admission enforces one of these levels in namespaces without a label."""
     exempt_namespaces: frozenset[str] = frozenset()
     secrets_in_memory: bool = True
-    """False if the selected pods could not read their private files in a tmpfs."""
+    """False if the pods of such namespaces could not read their private files in a tmpfs."""
 
-    async def applies_to(self, pod: Pod, sources: VolumeSources) -> bool:
-        """Raises ``RuntimeFailure`` if the pod's namespace cannot be read. A static pod needs no API server."""
-        if self.everywhere or is_static_uid(pod.uid) or pod.metadata.namespace in self.exempt_namespaces:
-            return self.everywhere
+    async def is_required_for(self, pod: Pod, sources: VolumeSources) -> bool:
+        """Whether Pod Security selects the pod. Raises ``RuntimeFailure`` if its namespace cannot be read."""
+        if is_static_uid(pod.uid) or pod.metadata.namespace in self.exempt_namespaces:
+            return False  # A static pod needs no API server.
         namespace = await sources.get_namespace(pod.metadata.namespace)
         if namespace is None:
             return True

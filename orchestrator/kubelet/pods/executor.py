@@ -247,7 +247,10 @@ class ActionExecutor:
         local_state.failure = StartFailure(
             failure.reason, failure.message, now, retry_at=now + RETRY_SECONDS, attempt=action.attempt
         )
-        self._reporter.warning(pod_state, "Failed", f"Error: {failure.message}", name)
+        if failure.reason == "FailedMount":
+            self._reporter.warning(pod_state, failure.reason, failure.message, name)
+        else:
+            self._reporter.warning(pod_state, "Failed", f"Error: {failure.message}", name)
 
     def report_verdict(self, pod_state: PodState, verdict: TerminationVerdict) -> None:
         self._reporter.normal(pod_state, verdict.reason, verdict.message)

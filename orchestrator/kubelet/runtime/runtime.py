@@ -24,6 +24,9 @@ FALLBACK_LINES, FALLBACK_BYTES = 80, 2048
 UNUSABLE_MEMORY_BYTES = 256 * 2**10
 """runc cannot start a container with a limit up to this amount. The usual cause is ``128m`` for ``128Mi``."""
 
+PODIUM_ROOT_ANNOTATION = "podium.dev/uses-podium-root"
+"""With the value ``true``, a pod states that its programs look for their volumes below ``$PODIUM_ROOT``."""
+
 
 class RunState(StrEnum):
     """The state of a container, which is ``CREATED`` until its program runs."""
@@ -191,6 +194,9 @@ class SandboxConfig(msgspec.Struct, frozen=True):
     """Whether one of the pod's containers is privileged."""
     strict: bool = False
     """Whether the process runtime must also keep the pod from the files and rights of the machine's users."""
+    trusted: bool = False
+    """Whether only the node's settings make the pod ``strict``, and not the Pod Security level of its namespace. Such a
+    pod could ask for any hostPath, so it may run with means of confinement that would not stop an attacker."""
     selinux: tuple[str, ...] = ()
     """The SELinux options of the pod, in the format of ``Confinement.selinux``."""
     host_users: bool = True
@@ -262,6 +268,8 @@ class ContainerConfig(msgspec.Struct, frozen=True):
     """For the runtimes in which the writer of a log rotates it. CRI leaves the rotation to the node."""
     cdi_devices: tuple[str, ...] = ()
     """Names of the Container Device Interface, such as ``example.com/gpu=0``, which the engine resolves."""
+    uses_podium_root: bool = False
+    """Whether the pod has ``PODIUM_ROOT_ANNOTATION``."""
 
 
 class LogOptions(msgspec.Struct, frozen=True):

@@ -65,7 +65,7 @@ async def perform_step(node: Node, scenario: Scenario, step: Step) -> Object:
     match step.action:
         case "create":
             volumes = [{"name": "journal", **node.prepare_volume(scenario)}]
-            pod = node.locate_program(scenario, scenario.pod | {"spec": spec | {"volumes": volumes}})
+            pod = scenario.pod | {"spec": spec | {"volumes": volumes}}
             await node.client.create(PODS, pod, "default")
         case "exit":
             node.end_program(scenario, step.container, int(step.argument))
@@ -79,7 +79,7 @@ async def perform_step(node: Node, scenario: Scenario, step: Step) -> Object:
         case "deadline":
             await patch({"spec": {"activeDeadlineSeconds": 1}})
         case "debug":
-            debugger = node.locate_program(scenario, build_container("debugger", "wait"))
+            debugger = build_container("debugger", "wait")
             await patch({"spec": {"ephemeralContainers": [debugger]}}, subresource="ephemeralcontainers")
         case "delete":
             await node.client.delete(PODS, scenario.name, "default")

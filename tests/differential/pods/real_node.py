@@ -106,13 +106,6 @@ class RealNode:
             os.mkfifo(folder / f"{name}.child")
         return {"hostPath": {"path": str(folder)}}
 
-    def locate_program(self, scenario: Scenario, obj: Object) -> Object:
-        """A process has the machine's root directory, so its commands name the program by the path on the machine."""
-        if self.runtime != "process":
-            return obj
-        path = self.folder / scenario.name / "program.sh"
-        return orjson.loads(orjson.dumps(obj).replace(b"/journal/program.sh", os.fsencode(path)))
-
     def end_program(self, scenario: Scenario, container: str, code: int) -> None:
         write_to_fifo(self.folder / scenario.name / f"{container}.control", f"{code}\n")
 

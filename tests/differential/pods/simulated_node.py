@@ -74,9 +74,6 @@ class SimulatedNode:
     def prepare_volume(self, scenario: Scenario) -> Object:
         return {"emptyDir": {}}
 
-    def locate_program(self, scenario: Scenario, obj: Object) -> Object:
-        return obj
-
     def end_program(self, scenario: Scenario, container: str, code: int) -> None:
         if container in self.waiting and not self.waiting[container][1].done():
             self.waiting[container][1].set_result(code)

@@ -14,21 +14,21 @@ from tests.kubelet.pod_builders import container, manifest, view
 
 
 @pytest.mark.parametrize(
-    ("policy", "level", "strict"),
+    ("policy", "level", "required"),
     [
         (StrictnessPolicy(), None, False),
         (StrictnessPolicy(), "privileged", False),
         (StrictnessPolicy(), "baseline", True),
         (StrictnessPolicy(), "restricted", True),
-        (StrictnessPolicy(everywhere=True), "privileged", True),
+        (StrictnessPolicy(everywhere=True), "privileged", False),
         (StrictnessPolicy(enforced_by_default=True), None, True),
         (StrictnessPolicy(enforced_by_default=True), "privileged", False),
         (StrictnessPolicy(exempt_namespaces=frozenset(["default"])), "restricted", False),
     ],
 )
-async def test_the_namespace_and_the_settings_decide(policy: StrictnessPolicy, level: str | None, strict: bool) -> None:
+async def test_pod_security_requires_strictness(policy: StrictnessPolicy, level: str | None, required: bool) -> None:
     async with start_control_plane() as plane:
         await plane.client.patch(NAMESPACES, "default", "", {"metadata": {"labels": {ENFORCE_LABEL: level}}})
         pod = manifest(container())
         pod["metadata"]["annotations"] = {CONFIG_HASH: "a"}  # A pod cannot escape by pretending to be static.
-        assert await policy.applies_to(view(pod), VolumeSources(plane.client, LoopClock())) is strict
+        assert await policy.is_required_for(view(pod), VolumeSources(plane.client, LoopClock())) is required

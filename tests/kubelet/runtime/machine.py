@@ -26,6 +26,9 @@ from tests.kubelet.runtime_conformance import (
 
 FOREVER = ("sh", "-c", "exec sleep 600")
 NAMESPACES, LANDLOCK, OLDER_LANDLOCK, NOTHING = "namespaces", "landlock", "older landlock", "nothing"
+ROOT_LANDLOCK, UNMAPPED = "landlock as root", "namespaces without ID mapping"
+BY_DEFAULT = {"strict": True, "trusted": True}
+"""The fields of a daemon's pod, unless its namespace enforces Pod Security."""
 with_namespaces = pytest.mark.parametrize("means", [NAMESPACES])
 with_any_means = pytest.mark.parametrize("means", [NAMESPACES, LANDLOCK])
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can run containers as other users")
@@ -37,10 +40,12 @@ def select_means(means: str) -> KernelSupport:
     kernel = detect_once()
     if means == NOTHING:
         return KernelSupport()
-    if not (kernel.namespaces if means == NAMESPACES else kernel.landlock_abi):
+    if not (kernel.namespaces if means in (NAMESPACES, UNMAPPED) else kernel.landlock_abi):
         pytest.skip(f"this machine offers no {means}")
+    if means == UNMAPPED:
+        return KernelSupport(namespaces=True, root=True)
     abi = min(kernel.landlock_abi, RESOLVE_UNIX_ABI - 1) if means == OLDER_LANDLOCK else kernel.landlock_abi
-    return kernel if means == NAMESPACES else KernelSupport(landlock_abi=abi)
+    return kernel if means == NAMESPACES else KernelSupport(landlock_abi=abi, root=means == ROOT_LANDLOCK)
 
 
 class Machine:
@@ -51,15 +56,19 @@ class Machine:
         self.data_dir.mkdir()
         (self.data_dir / "ca.key").write_text("private key")
         (home / "diary").write_text("dear diary")
+        self.network = LoopbackNetwork(os.getpid())
         self.kit = self.create_kit()
 
     def create_kit(self) -> RuntimeKit:
-        images = ImagePrograms({"app": Program((str(self.home / "venv/bin/app"),))})
+        script = Program(("/usr/bin/python3", str(self.home / "project/scripts/run.py")))
+        images = ImagePrograms({"app": Program((str(self.home / "venv/bin/app"),)), "script": script})
         isolation = IsolationPolicy(self.kernel, (self.data_dir,))
-        runtime = ProcessRuntime(self.data_dir / "pods", images, LoopbackNetwork(os.getpid()), isolation)
+        runtime = ProcessRuntime(self.data_dir / "pods", images, self.network, isolation)
         return RuntimeKit(runtime, "podium/sh", shell=True, run_forever=FOREVER)
 
     async def start_pod(self, uid: str = UID, *, pod: dict[str, Any] | None = None, **container: Any) -> str:
+        """The scripts of the tests use relative paths, which lead to ``$PODIUM_ROOT``."""
+        container = {"uses_podium_root": True, **container}
         await self.kit.runtime.create_sandbox(SandboxConfig(uid, "default", "pod", 0, **(pod or {})))
         return await run_container(self.kit, uid=uid, **container)
 

@@ -81,6 +81,7 @@ async def test_a_container_of_another_user_has_its_files(kit: RuntimeKit, tmp_pa
         command=("sh", "-c", "id -u; cat data/given; echo mine > data/made; echo bye > dev/termination-log"),
         mounts=(Mount(str(tmp_path / "volume"), "/data"),),
         user=1234,
+        uses_podium_root=True,
     )
     container_id = await kit.runtime.create_container(UID, container)
     await kit.runtime.start_container(container_id)
@@ -96,7 +97,9 @@ async def test_a_link_in_a_volume_leads_no_mount_elsewhere(kit: RuntimeKit, tmp_
     (tmp_path / "given").touch()
     await create_sandbox(kit)
     mounts = (Mount(str(tmp_path / "volume"), "/data"), Mount(str(tmp_path / "given"), "/data/link"))
-    container = ContainerConfig("c", 0, "podium/sh", "", command=("sh", "-c", "id"), mounts=mounts, user=1234)
+    container = ContainerConfig(
+        "c", 0, "podium/sh", "", command=("sh", "-c", "id"), mounts=mounts, user=1234, uses_podium_root=True
+    )
     container_id = await kit.runtime.create_container(UID, container)
     await kit.runtime.start_container(container_id)
     assert (await wait_for_state(kit, container_id, RunState.EXITED)).exit_code == 128

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import socket
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import msgspec
@@ -26,11 +28,14 @@ from orchestrator.kubelet.runtime.runtime import (
 from orchestrator.kubelet.volumes.atomic import PayloadFile, write_atomically
 from orchestrator.kubelet.volumes.sub_path import resolve_sub_path
 from tests.kubelet.runtime.machine import (
+    BY_DEFAULT,
     FOREVER,
     LANDLOCK,
     NAMESPACES,
     NOTHING,
     OLDER_LANDLOCK,
+    ROOT_LANDLOCK,
+    UNMAPPED,
     Machine,
     needs_root,
     select_means,
@@ -48,6 +53,20 @@ from tests.kubelet.runtime_conformance import (
 )
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
+MULTIPROCESSING = """
+import multiprocessing
+from multiprocessing.shared_memory import SharedMemory
+if __name__ == "__main__":
+    for method in ("fork", "spawn", "forkserver"):
+        with multiprocessing.get_context(method).Pool(1) as pool:
+            print(pool.map(abs, [-1, -2]), flush=True)
+    memory = SharedMemory(create=True, size=1)
+    memory.buf[0] = 7
+    with multiprocessing.Manager() as manager:
+        other = SharedMemory(memory.name)
+        print(list(manager.list([1])), other.buf[0])
+    memory.unlink()
+"""
 
 
 @with_namespaces
@@ -129,7 +148,8 @@ async def test_a_program_runs_from_a_virtual_environment_in_the_hidden_home(mach
 
 
 @pytest.mark.parametrize("means", [NAMESPACES, LANDLOCK, OLDER_LANDLOCK])
-async def test_a_strictly_confined_pod_connects_to_no_socket_of_the_machine(machine: Machine) -> None:
+@pytest.mark.parametrize("pod", [{"strict": True}, BY_DEFAULT])
+async def test_a_strictly_confined_pod_connects_to_no_socket_of_the_machine(machine: Machine, pod) -> None:
     path = str(machine.home / "socket")
     client = f"import socket; print('trying'); socket.socket(socket.AF_UNIX).connect({path!r}); print('connected')"
     with socket.socket(socket.AF_UNIX) as server:
@@ -137,7 +157,7 @@ async def test_a_strictly_confined_pod_connects_to_no_socket_of_the_machine(mach
         os.chmod(path, 0o777)
         server.listen()
         script = f'/usr/bin/python3 -c "{client}"'
-        assert await machine.run_script(await machine.start_pod(pod={"strict": True}), script) == "trying\n"
+        assert await machine.run_script(await machine.start_pod(pod=pod), script) == "trying\n"
         assert await machine.run_script(await machine.start_pod(OTHER_UID), script) == "trying\nconnected\n"
 
 
@@ -188,7 +208,9 @@ async def test_a_sub_path_that_was_replaced_with_a_link_shows_nothing(machine: M
     (machine.create_volume("volume") / "part").symlink_to(machine.data_dir)
     await machine.start_pod()
     mounts = (Mount(str(machine.data_dir / "volume/part"), "/part", is_sub_path=True),)
-    container_id = await run_container(machine.kit, "cat", "part/ca.key", name="reader", mounts=mounts)
+    container_id = await run_container(
+        machine.kit, "cat", "part/ca.key", name="reader", mounts=mounts, uses_podium_root=True
+    )
     assert (await wait_for_state(machine.kit, container_id, RunState.EXITED)).exit_code != 0
     assert b"private key" not in await read_log(machine.kit, container_id, LogOptions())
 
@@ -249,4 +271,69 @@ async def test_without_any_means_a_strictly_confined_pod_does_not_start(machine:
     with pytest.raises(RuntimeFailure, match="neither namespaces nor Landlock"):
         await machine.start_pod(pod={"strict": True})
     assert await machine.kit.runtime.pods() == []
-    assert "pods are not confined" in machine.kernel.describe_limits()
+    assert "pods are not confined" in machine.kernel.describe_limits(strict=False)
+
+
+@pytest.mark.parametrize("means", [NOTHING])
+async def test_without_any_means_the_refusal_and_the_note_name_the_setting(machine):
+    with pytest.raises(RuntimeFailure, match="strictConfinement: false"):
+        await machine.start_pod(pod=BY_DEFAULT)
+    assert "strictConfinement: false" in machine.kernel.describe_limits(strict=True)
+
+
+@needs_root
+@pytest.mark.parametrize("means", [ROOT_LANDLOCK, UNMAPPED])
+async def test_root_without_user_namespaces_runs_only_trusted_pods_and_hides_its_files(machine):
+    with pytest.raises(RuntimeFailure, match="baseline or restricted"):
+        await machine.start_pod(pod={"strict": True})
+    script = f"cat {machine.home}/diary /etc/shadow; true >>/etc/passwd && echo written; head -c4 /etc/passwd"
+    assert await machine.run_script(await machine.start_pod(pod=BY_DEFAULT), script) == "root"
+
+
+@pytest.mark.parametrize("means", [NAMESPACES, LANDLOCK, OLDER_LANDLOCK])
+async def test_multiprocessing_works_in_a_strictly_confined_pod(machine):
+    container_id = await machine.start_pod(pod=BY_DEFAULT)
+    script = f"cat >main.py <<END{MULTIPROCESSING}END\n/usr/bin/python3 main.py 2>&1"
+    assert await machine.run_script(container_id, script) == "[1, 2]\n" * 3 + "[1] 7\n"
+
+
+@pytest.mark.parametrize("means", [NAMESPACES, LANDLOCK])
+async def test_a_strictly_confined_pod_does_not_reach_the_shared_memory_of_the_machine(machine):
+    container_id = await machine.start_pod(pod=BY_DEFAULT)
+    with tempfile.NamedTemporaryFile("w", dir="/dev/shm") as file:
+        print("private", file=file, flush=True)
+        assert await machine.run_script(container_id, f"cat {file.name}; rm -f {file.name}") == ""
+        assert os.fstat(file.fileno()).st_nlink == 1
+
+
+@with_any_means
+async def test_a_script_imports_its_project_but_sees_nothing_beside_it(machine):
+    project = machine.home / "project"
+    (project / "scripts").mkdir(parents=True)
+    (project / "pyproject.toml").touch()
+    (project / "library.py").write_text("TEXT = 'hello'")
+    (project / "scripts/run.py").write_text(
+        f"import sys; sys.path.append('{project}'); import library; print(library.TEXT); open('{machine.home}/diary')"
+    )
+    await machine.kit.runtime.create_sandbox(SandboxConfig(UID, "default", "pod", 0, **BY_DEFAULT))
+    container_id = await machine.kit.runtime.create_container(UID, ContainerConfig("app", 0, "script", ""))
+    await machine.kit.runtime.start_container(container_id)
+    assert (await wait_for_state(machine.kit, container_id, RunState.EXITED)).exit_code == 1
+    assert await read_log(machine.kit, container_id, LogOptions(stream="Stdout")) == b"hello\n"
+
+
+@with_any_means
+async def test_the_failure_of_a_hidden_program_names_the_remedy(machine):
+    (machine.home / "tool").write_text("#!/bin/sh\n")
+    (machine.home / "tool").chmod(0o755)
+    await machine.start_pod(pod=BY_DEFAULT)
+    container_id = await run_container(machine.kit, str(machine.home / "tool"), name="tool")
+    assert "the setting images" in (await wait_for_state(machine.kit, container_id, RunState.EXITED)).message
+
+
+@pytest.mark.parametrize("means", [LANDLOCK])
+async def test_the_alias_of_the_temporary_directory_ends_with_the_pod(machine):
+    alias = await machine.run_script(await machine.start_pod(), "printf $TMPDIR")
+    assert await asyncio.to_thread(os.path.islink, alias)
+    await machine.kit.runtime.remove_pod(UID)
+    assert not await asyncio.to_thread(os.path.lexists, alias)

@@ -7,14 +7,19 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.isolation import mount_paths
+from orchestrator.kubelet.runtime.process.isolation.policy import TOKEN_PATH
 from orchestrator.kubelet.runtime.runtime import (
+    ContainerConfig,
     Mount,
     RunState,
 )
 from orchestrator.kubelet.volumes.atomic import PayloadFile, write_atomically
 from tests.kubelet.runtime.machine import (
+    BY_DEFAULT,
     LANDLOCK,
+    NAMESPACES,
     NOTHING,
     with_namespaces,
 )
@@ -110,7 +115,7 @@ async def test_a_volume_hides_the_script_of_a_command_only_if_it_has_that_script
         write_atomically(Path(mount.source), {"run.sh": PayloadFile(b"exit 4", 0o644)})
     await machine.start_pod()
     container_id = await run_container(
-        machine.kit, "sh", "-c", f"sh {machine.home}/run.sh", name="script", mounts=(mount,)
+        machine.kit, "sh", "-c", f"sh {machine.home}/run.sh", name="script", mounts=(mount,), uses_podium_root=True
     )
     assert (await wait_for_state(machine.kit, container_id, RunState.EXITED)).exit_code == (4 if has_script else 3)
     assert len(machine.kit.runtime.list_container_warnings(container_id)) == (0 if has_script else 1)
@@ -137,6 +142,32 @@ async def test_without_namespaces_a_warning_says_where_the_volume_is(machine):
     assert machine.kit.runtime.list_container_warnings(container_id) == [
         "The volume for /data is at $PODIUM_ROOT/data, because this machine permits no mount namespaces"
     ]
+
+
+@pytest.mark.parametrize(("means", "target"), [(NAMESPACES, "/usr"), (LANDLOCK, "/data"), (NOTHING, "/data")])
+async def test_a_container_that_would_miss_its_volume_is_not_created(machine, target):
+    with pytest.raises(RuntimeFailure, match=f"FailedMount: the volume for {target} .*uses-podium-root"):
+        await machine.start_pod(mounts=(create_mount(machine, "volume", target),), uses_podium_root=False)
+    assert (await machine.kit.runtime.observe(UID)).containers == ()
+
+
+@pytest.mark.parametrize("means", [LANDLOCK])
+async def test_the_token_and_a_host_path_at_its_own_path_need_no_annotation(machine):
+    token = Mount(str(machine.create_volume("token")), TOKEN_PATH, read_only=True, is_generated=True)
+    diary = Mount(str(machine.home / "diary"), str(machine.home / "diary"))
+    container_id = await machine.start_pod(pod=BY_DEFAULT, mounts=(token, diary), uses_podium_root=False)
+    assert await machine.run_script(container_id, f"cat {diary.target}") == "dear diary"
+
+
+@pytest.mark.parametrize("means", [LANDLOCK])
+async def test_a_built_in_server_needs_no_annotation_unless_it_has_another_command(machine):
+    await machine.start_pod()
+    mounts = (create_mount(machine, "volume", "/data"),)
+    assert await machine.kit.runtime.create_container(UID, ContainerConfig("web", 0, "podium/web", "", mounts=mounts))
+    with pytest.raises(RuntimeFailure, match="FailedMount"):
+        await machine.kit.runtime.create_container(
+            UID, ContainerConfig("sh", 0, "podium/web", "", ("sh",), mounts=mounts)
+        )
 
 
 @with_namespaces

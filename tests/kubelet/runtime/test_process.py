@@ -221,7 +221,9 @@ async def test_mounts_are_found_below_the_working_directory(kit: RuntimeKit, tmp
     await kit.runtime.start(lambda uid: None)
     await create_sandbox(kit)
     mounts = (Mount(str(tmp_path / "config"), "/etc/config"),)
-    container_id = await run_container(kit, "sh", "-c", "cat $PODIUM_ROOT/etc/config/key etc/config/key", mounts=mounts)
+    container_id = await run_container(
+        kit, "sh", "-c", "cat $PODIUM_ROOT/etc/config/key etc/config/key", mounts=mounts, uses_podium_root=True
+    )
     await wait_for_state(kit, container_id, RunState.EXITED)
     assert await read_log(kit, container_id, LogOptions()) == b"valuevalue"
 

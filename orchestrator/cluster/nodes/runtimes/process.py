@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING
 from actors import Clock
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
 from orchestrator.cluster.nodes.engines import describe_way_to_containers
+from orchestrator.cluster.nodes.node_settings import load_node_settings
 from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy, build_strictness_policy
 from orchestrator.cluster.nodes.runtimes.host import HostNodeFactory, NodeRuntime, PodBridge
 from orchestrator.cluster.nodes.stopping import PodStopOptions
@@ -49,7 +51,8 @@ class ProcessNodeFactory(HostNodeFactory):
     async def prepare(self) -> None:
         self._network = await self._create_network()
         self._isolation = await asyncio.to_thread(build_isolation_policy, self.config)
-        self.note = self._isolation.kernel.describe_limits()
+        nodes = (load_node_settings(self.config, name) for name in list_node_names(self.config))
+        self.note = self._isolation.kernel.describe_limits(strict=any(node.strict_confinement for node in nodes))
         await super().prepare()
 
     async def _create_network(self) -> PodNetwork:

@@ -7,5 +7,6 @@ to a pod's shim) with ``exit_check``,
 pod's containers), ``shim_memory`` and ``memory_cgroup`` (memory limits),
 ``session`` (exec and attach), ``logs``, ``proc_stats`` (resource usage), ``network``, ``addresses``, ``bridge`` and
 ``firewall`` (the network of pods), ``host_ports``, ``relay``, ``specification`` and ``container_files`` (the process
-and the directory of a container), and ``isolation/`` (what a pod may see).
+and the directory of a container), ``isolation/`` (what a pod may see), and ``interception/`` (system calls that the
+shim answers).
 """

@@ -45,7 +45,10 @@ IFA_F_NODAD = 2
 REQUIRED_PROGRAMS = ("unshare", "mount", "sh")
 """The required commands; all are in essential packages of Debian."""
 ENTER_SCRIPT = (
-    'if [ -n "$1" ]; then echo "$1" >/proc/sys/kernel/hostname; fi && '
+    'if [ -n "$1" ]; then echo "$1" >/proc/sys/kernel/hostname || exit 1; '
+    # As with container engines, any user may listen on port 80 and ping. A mapped root has no such capabilities.
+    "echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start; "
+    "echo 0 2147483647 >/proc/sys/net/ipv4/ping_group_range; fi; "
     'if [ -s "$2/resolv.conf" ]; then mount --bind "$2/resolv.conf" /etc/resolv.conf; fi && '
     'if [ -e /etc/hosts ]; then mount --bind "$2/hosts" /etc/hosts; fi || exit 1; shift 2; exec "$@"'
 )

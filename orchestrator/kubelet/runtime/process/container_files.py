@@ -6,6 +6,8 @@ Paths in a container may lead into volumes, whose content the pod controls, so n
 from __future__ import annotations
 
 import os
+import secrets
+import tempfile
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
@@ -15,6 +17,9 @@ import msgspec
 from orchestrator.kubelet.runtime.process.isolation.beneath import DIRECTORY, FILE, create_link_beneath, open_beneath
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, Mount
 from orchestrator.kubelet.volumes.atomic import preserve_generation_path
+
+TEMPORARY_ALIAS = "tmp.alias"
+"""A link in a container's directory that records the result of ``create_temporary_alias``."""
 
 
 def normalize_container_path(path: str) -> str:
@@ -71,6 +76,16 @@ def create_container_folder(folder: Path, config: ContainerConfig, *, mounted: b
     if Path(message_path).is_relative_to(root):
         os.close(open_beneath("/", message_path, FILE))
         os.chmod(message_path, 0o666)
+
+
+def create_temporary_alias(folder: Path) -> Path:
+    """A short path for the container's ``tmp``. Programs put Unix sockets there, whose paths may have 107 bytes."""
+    record = folder / TEMPORARY_ALIAS
+    if not record.is_symlink():
+        alias = Path(tempfile.gettempdir(), f"podium-{secrets.token_hex(6)}")
+        alias.symlink_to(folder / "tmp")
+        record.symlink_to(alias)
+    return record.readlink()
 
 
 def _create_mount_point(place: str, mount: Mount) -> None:

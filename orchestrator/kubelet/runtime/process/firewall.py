@@ -38,7 +38,6 @@ def allow_egress(bridge: str, network: str) -> str:
             enable_ipv4_forwarding()
         if shutil.which(program):
             _add_missing_rules(program, egress_rules(bridge, network))
-            _remove_outdated_rule(program, bridge)
         elif not shutil.which("nft"):
             return f"neither {program} nor nft is installed"
         elif f"saddr {network} " not in _list_nft_table(family, bridge):
@@ -61,9 +60,7 @@ def append_outgoing_rules(bridge: str, network: str) -> None:
 
 def allow_service_clients(bridge: str, network: str) -> str:
     """Let the clients of Services on other machines reach the endpoints. Returns the error, or "" on success."""
-    error = _add_rules_if_installed(network, _service_forward_rules(bridge))
-    _remove_outdated_rule(_program_and_family(network)[0], bridge)
-    return error
+    return _add_rules_if_installed(network, _service_forward_rules(bridge))
 
 
 def has_service_client_rules(bridge: str, network: str) -> bool:
@@ -211,7 +208,6 @@ def remove_egress(bridge: str, network: str) -> None:
             for table, chain, rule in egress_rules(bridge, network):
                 with suppress(subprocess.SubprocessError):
                     _run_iptables("-t", table, "-D", chain, *rule, program=program)
-            _remove_outdated_rule(program, bridge)
             disallow_cluster_machines(bridge, network)
         elif shutil.which("nft"):
             _run_nft(f"add table {family} {bridge}\ndelete table {family} {bridge}\n")
@@ -245,12 +241,6 @@ def _service_forward_rules(bridge: str) -> list[IptablesRule]:
 def _accept_marked(bridge: str) -> list[str]:
     mark = f"{MASQUERADE_MARK:#x}/{MASQUERADE_MARK:#x}"
     return ["-m", "connmark", "--mark", mark, "-m", "comment", "--comment", bridge, "-j", "ACCEPT"]
-
-
-def _remove_outdated_rule(program: str, bridge: str) -> None:
-    """Earlier releases accepted every marked connection, even if it led to no Service."""
-    with suppress(OSError, subprocess.SubprocessError):
-        _run_iptables("-D", "FORWARD", *_accept_marked(bridge), program=program)
 
 
 def apply_filter_commands(commands: Sequence[str]) -> None:

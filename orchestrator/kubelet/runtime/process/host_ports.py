@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Sequence
+from itertools import filterfalse
 
 from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery.addresses import format_url_host
@@ -19,11 +20,17 @@ Relay = TcpRelay | UdpRelay
 RELAYS: dict[str, type[TcpRelay] | type[UdpRelay]] = {"TCP": TcpRelay, "UDP": UdpRelay}
 
 
+def is_served_directly(port: HostPort) -> bool:
+    """Whether a pod that shares the machine's ports must serve a host port itself, because a relay on all addresses
+    would conflict with the pod's own socket."""
+    return port.address in ("0.0.0.0", "::") and port.port == port.container_port
+
+
 class HostPortForwarder:
     """Forwards the host ports of a node's pods through relays.
 
-    With ``shared``, pods use the machine's ports, so a program that listens on all addresses needs no relay. A port is
-    then forwarded only after the program listens, because the relay could otherwise take the program's port.
+    With ``shared``, pods use the machine's ports. A port is then forwarded only after the program listens, because the
+    relay could otherwise take the port of a program that listens on the same address.
     """
 
     def __init__(self, *, shared: bool) -> None:
@@ -70,7 +77,7 @@ class HostPortForwarder:
         self._relays[pod_uid].append(relay)
 
     async def _open_when_listening(self, pod_uid: str, addresses: Sequence[str], ports: tuple[HostPort, ...]) -> None:
-        for port in ports:
+        for port in filterfalse(is_served_directly, ports):
             if port.protocol == "TCP":
                 await _wait_until_listening(addresses[0], port.container_port)
             with contextlib.suppress(RuntimeFailure):  # The pod's program may itself listen on the host port.

@@ -23,6 +23,7 @@ class Program(msgspec.Struct, frozen=True):
     working_dir: str = ""
     shell: bool = False
     """Whether arguments may be a whole command, as for the image of busybox: ``sh -c date``, ``date``."""
+    ignores_volumes: bool = False
 
     def build_argv(self, command: Sequence[str], args: Sequence[str]) -> list[str]:
         """What a container with this command and these arguments runs."""
@@ -33,9 +34,11 @@ class Program(msgspec.Struct, frozen=True):
         return [*self.argv, *args]
 
 
-WEB = Program((sys.executable, "-I", "-S", str(BUILT_IN_FOLDER / "web.py")), {"PORT": "8080"})
+WEB = Program((sys.executable, "-I", "-S", str(BUILT_IN_FOLDER / "web.py")), {"PORT": "8080"}, ignores_volumes=True)
 SHELL = Program(("/bin/sh",), shell=True)
-PAUSE = Program(("/bin/sh", "-c", "trap 'exit 0' TERM INT; while :; do sleep 3600 & wait $!; done"))
+PAUSE = Program(
+    ("/bin/sh", "-c", "trap 'exit 0' TERM INT; while :; do sleep 3600 & wait $!; done"), ignores_volumes=True
+)
 
 BUILT_IN: Mapping[str, Program] = {
     "podium.dev/web": WEB,

@@ -39,7 +39,7 @@ class PodNetwork(Protocol):
 
 
 class LoopbackNetwork:
-    """Pods share the machine's network. Programs that listen on ``POD_IP`` can use the same port in several pods."""
+    """Pods share the machine's network. The shim keeps their servers on ``POD_IP``, so pods can use the same port."""
 
     shared = True
 

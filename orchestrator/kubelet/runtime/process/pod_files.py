@@ -18,6 +18,7 @@ from typing import Any
 import msgspec
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.process.container_files import TEMPORARY_ALIAS
 from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport
 from orchestrator.kubelet.runtime.process.memory_cgroup import MemoryCgroup
 from orchestrator.kubelet.runtime.process.proc_stats import start_ticks
@@ -28,7 +29,7 @@ from orchestrator.private_files import create_private_directory
 
 SHIM_START_SECONDS = 10.0
 LOST_EXIT_CODE = 137
-START_ONLY_KEYS = ("argv", "env", "namespaces", "landlock", "warnings")
+START_ONLY_KEYS = ("argv", "hidden_program", "env", "namespaces", "landlock", "warnings")
 """The parts of a process specification that only the shim keeps, in memory, once the container has started."""
 
 
@@ -44,9 +45,8 @@ class StoredPod(msgspec.Struct, frozen=True):
 
     config: SandboxConfig
     sandbox: Sandbox
-    kernel: KernelSupport | None = None
-    """The means of confinement with which the shim was started. None for the shim of an earlier release, which
-    confines nothing and must be sent the environment of each exec."""
+    kernel: KernelSupport = KernelSupport()
+    """The means of confinement with which the shim was started."""
 
 
 def store_pod(folder: Path, stored: StoredPod) -> None:
@@ -61,7 +61,10 @@ def create_pod_folder(folder: Path, stored: StoredPod) -> None:
 
 
 def remove_folder(folder: Path) -> None:
-    """Delete the directory of a pod or container, and the control groups that a killed shim has left."""
+    """Delete the directory of a pod or container, the links to it, and the control groups of a killed shim."""
+    with suppress(OSError):
+        for record in (*folder.glob(TEMPORARY_ALIAS), *folder.glob(f"*/{TEMPORARY_ALIAS}")):
+            record.readlink().unlink(missing_ok=True)
     with suppress(OSError):
         for file in (*folder.glob("container.json"), *folder.glob("*/container.json")):
             MemoryCgroup(str(file.parent)).remove()
@@ -101,9 +104,9 @@ def shim_pid(folder: Path) -> int:
     return int((folder / "shim.pid").read_text())
 
 
-def store_container(folder: Path, stored: StoredContainer, *, with_secrets: bool) -> None:
+def store_container(folder: Path, stored: StoredContainer) -> None:
     """Write ``container.json``. The environment and the arguments may hold values of Secrets."""
-    spec = {key: value for key, value in stored.spec.items() if with_secrets or key not in START_ONLY_KEYS}
+    spec = {key: value for key, value in stored.spec.items() if key not in START_ONLY_KEYS}
     new = folder / "container.json.new"
     new.touch(mode=0o600)
     new.write_bytes(msgspec.json.encode(StoredContainer(stored.container, spec)))

@@ -53,12 +53,6 @@ def session_usage(leaders: set[int]) -> dict[int, tuple[int, int]]:
     return usage
 
 
-def session_pids(leader: int) -> list[int]:
-    """The processes of the session with this leader."""
-    numbers = [int(name) for name in os.listdir(PROC) if name.isdigit()]
-    return [pid for pid in numbers if (fields := stat_fields(pid)) and int(fields[3]) == leader]
-
-
 def _subtick_cpu_time(pid: int) -> int:
     """The CPU nanoseconds of a process that used less than a clock tick. metrics-server drops pods that report 0."""
     fields = _read_text_or_empty(f"/proc/{pid}/schedstat").split()

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import resource
 import signal
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -54,7 +53,6 @@ from orchestrator.kubelet.runtime.process.pod_files import (
 from orchestrator.kubelet.runtime.process.proc_stats import (
     machine_usage,
     read_machine_info,
-    session_pids,
     session_usage,
 )
 from orchestrator.kubelet.runtime.process.session import ProcessSession
@@ -87,7 +85,7 @@ SECONDS_PER_NANOSECOND = 1e-9
 class _ProcessPod:
     """One pod: its files and the connection to its shim."""
 
-    def __init__(self, folder: Path, config: SandboxConfig, sandbox: Sandbox, kernel: KernelSupport | None) -> None:
+    def __init__(self, folder: Path, config: SandboxConfig, sandbox: Sandbox, kernel: KernelSupport) -> None:
         self.folder = folder
         self.kernel = kernel
         self.config = config
@@ -316,7 +314,7 @@ class ProcessRuntime:
         )
         folder = pod.folder / f"{config.name}.{config.attempt}"
         program = self._images.get(config.image, "Never")
-        isolation = msgspec.structs.replace(self._isolation, kernel=pod.kernel or KernelSupport())
+        isolation = msgspec.structs.replace(self._isolation, kernel=pod.kernel)
         try:
             spec = await asyncio.to_thread(
                 prepare_container,
@@ -328,7 +326,7 @@ class ProcessRuntime:
                 own_network=not self._network.shared,
             )
             stored = StoredContainer(container, {"id": key, **spec})
-            await asyncio.to_thread(store_container, folder, stored, with_secrets=pod.kernel is None)
+            await asyncio.to_thread(store_container, folder, stored)
         except OSError as failure:
             raise RuntimeFailure("CreateContainerError", str(failure)) from failure
         pod.containers[key] = stored
@@ -362,14 +360,10 @@ class ProcessRuntime:
         pod, _ = self._find_container(container_id)
         if self._container_phase(pod, container_id) is not Phase.RUNNING:
             raise NoSuchContainer(container_id)
-        pid = pod.states[container_id]["pid"]
         try:
             await self._call_shim(pod, "limit", container_id, size.memory_bytes)
         except RuntimeFailure as failure:
-            if failure.reason != "Unknown":
-                message = f"the memory limit cannot be changed: {failure.message}"
-                raise RuntimeFailure("ResizeFailed", message) from failure
-            await asyncio.to_thread(_limit_address_space, pid, size.memory_bytes)
+            raise RuntimeFailure("ResizeFailed", f"the memory limit cannot be changed: {failure.message}") from failure
 
     async def resize_pod(self, pod_uid: str, size: ContainerSize) -> None:
         """Nothing limits the processes of a pod together."""
@@ -396,8 +390,6 @@ class ProcessRuntime:
         if self._container_phase(pod, container_id) is not Phase.RUNNING:
             raise RuntimeFailure("ContainerNotRunning", f"container {stored.container.name} does not run")
         spec = {"id": container_id, "argv": command, "memory": 0, "mounts": [], **options}
-        if pod.kernel is None:
-            spec = stored.spec | spec
         return await ProcessSession.open(pod.folder, "exec", spec)
 
     async def attach(self, container_id: str, *, stdin: bool) -> Session:
@@ -470,16 +462,3 @@ def _with_shim_state(container: RuntimeContainer, state: ShimContainerState | No
         reason=state["reason"],
         message=state["message"],
     )
-
-
-def _limit_address_space(leader: int, memory: int) -> None:
-    """Limit the data of each process of a session, as shims of earlier releases do. Raises ``RuntimeFailure``."""
-    for pid in session_pids(leader):
-        try:
-            hard_limit = resource.prlimit(pid, resource.RLIMIT_DATA)[1]
-            resource.prlimit(pid, resource.RLIMIT_DATA, (memory or resource.RLIM_INFINITY, hard_limit))
-        except ProcessLookupError:
-            continue  # it has ended
-        except (PermissionError, ValueError) as failure:
-            message = f"the memory limit of process {pid} cannot be changed: {failure}"
-            raise RuntimeFailure("ResizeFailed", message) from failure

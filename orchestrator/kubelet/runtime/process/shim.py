@@ -19,6 +19,8 @@ import sys
 import time
 from resource import RLIM_INFINITY, RLIMIT_CORE, setrlimit
 
+from orchestrator.kubelet.runtime.process.interception.interceptor import PodSockets
+from orchestrator.kubelet.runtime.process.interception.ports import NotKept
 from orchestrator.kubelet.runtime.process.isolation.landlock import SCOPES, restrict_scopes
 from orchestrator.kubelet.runtime.process.isolation.namespaces import enter_pod_namespaces, start_pod_init
 from orchestrator.kubelet.runtime.process.shim_modules import accept_connection, signal, socket
@@ -118,6 +120,7 @@ class Shim:
         """Process 1 of the pod's PID namespace; 0 if the pod has none."""
         adopt_orphans()
         self.processes: dict[str, ShimProcess] = {}
+        self.sockets = PodSockets()
         self.connections: list[ShimConnection] = []
         self.handlers: dict[int, Handler] = {}
         self.epoll = select.epoll()
@@ -147,7 +150,8 @@ class Shim:
         self.watch_fd(wake, select.EPOLLIN, self.reap_children)
         self.watch_fd(self.listener.fileno(), select.EPOLLIN, self.accept)
         while not self.ending:
-            for fd, events in self.epoll.poll(self.enforce_memory_limits()):
+            pauses = (self.enforce_memory_limits(), self.end_exposed_containers())
+            for fd, events in self.epoll.poll(min((pause for pause in pauses if pause is not None), default=None)):
                 handler = self.handlers.get(fd)
                 if handler is not None:
                     handler(fd, events)
@@ -166,6 +170,20 @@ class Shim:
         container.memory.check(lambda: self.list_root_pids(container))
         if container.memory.exceeded:
             container.kill(signal.SIGKILL)
+
+    def end_exposed_containers(self) -> float | None:
+        """Kill the watched containers that serve other machines. Returns the seconds until the next check, if any."""
+        pauses = []
+        for container in self.processes.values():
+            if (watch := container.interceptor.watch) is None or container.finished or container.container:
+                continue
+            if watch.next_check <= time.monotonic():
+                try:
+                    container.interceptor.check_servers(self.list_root_pids(container))
+                except NotKept as refusal:
+                    container.end_with(str(refusal))
+            pauses.append(max(watch.next_check - time.monotonic(), 0))
+        return min(pauses, default=None)
 
     def list_root_pids(self, container: ShimProcess) -> list[int]:
         """The program of a container, its commands, and the processes that its commands have left behind."""
@@ -262,6 +280,7 @@ class Shim:
         self.execs += 1
         process = ShimProcess(self, {**container.spec, **request, "id": f"exec {self.execs}"}, connection)
         process.container, process.namespaces = container, container.namespaces
+        process.interceptor = container.interceptor
         connection.process = process
         self.processes[process.id] = process
         error = process.start()

@@ -39,8 +39,7 @@ def rotate_log(path: str, max_files: int) -> None:
 class LogWriter:
     """Appends output line by line and rotates the file."""
 
-    def __init__(self, path: str, max_bytes: int = 10 * 1024**2, max_files: int = 2) -> None:
-        """The defaults apply to containers that an earlier release has created."""
+    def __init__(self, path: str, max_bytes: int, max_files: int) -> None:
         self.path, self.max_bytes, self.max_files = path, max_bytes, max_files
         self.file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o640)
         self.size = os.fstat(self.file).st_size

@@ -13,12 +13,14 @@ import warnings  # noqa: F401  # ``os.execvpe`` imports it when Python's own fil
 from pwd import getpwuid
 from resource import RLIMIT_CORE, setrlimit
 
+from orchestrator.kubelet.runtime.process.interception.interceptor import Interceptor, PodSockets
+from orchestrator.kubelet.runtime.process.interception.ports import NotKept
 from orchestrator.kubelet.runtime.process.isolation.beneath import read_file_beneath
-from orchestrator.kubelet.runtime.process.isolation.landlock import deny_unix_sockets, restrict_files
+from orchestrator.kubelet.runtime.process.isolation.landlock import restrict_files
 from orchestrator.kubelet.runtime.process.isolation.namespaces import ContainerNamespaces
 from orchestrator.kubelet.runtime.process.shim_log import MAX_LINE, LogWriter
 from orchestrator.kubelet.runtime.process.shim_memory import MemoryLimit
-from orchestrator.kubelet.runtime.process.shim_modules import signal
+from orchestrator.kubelet.runtime.process.shim_modules import signal, socket
 from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, drop_privileges, session_pids, start_ticks
 
 TYPE_CHECKING = False
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
         """The event loop that a process belongs to."""
 
         processes: dict[str, ShimProcess]
+        sockets: PodSockets
 
         def watch_fd(self, fd: int, events: int, handler: Callable[[int, int], None]) -> None: ...
 
@@ -89,11 +92,13 @@ class ShimProcess:
         self.container: ShimProcess | None = None
         """For an exec, the main process of its container."""
         self.memory = MemoryLimit(spec["memory"])
+        self.interceptor = Interceptor(spec, shim.sockets)
+        """An exec uses that of its container."""
         self.watchers: list[Connection] = []
         self.pid = self.ticks = self.finished = self.code = self.signal = 0
         self.reason = self.message = ""
         self.started = time.time_ns()
-        self.log = LogWriter(spec["log"], *spec.get("log_rotation", ())) if connection is None else None
+        self.log = LogWriter(spec["log"], *spec["log_rotation"]) if connection is None else None
         self.output_fds: dict[int, int] = {}
         self.input: int | None = None
         self.backlog = b""
@@ -128,11 +133,16 @@ class ShimProcess:
             for fd in child_fds if tty else child[1:]:
                 os.fchmod(fd, 0o666)  # Any user of the container may open /dev/stdout.
         fail_read, fail_write = os.pipe()
+        channel, child_channel = socket.socketpair()
         self.pid = os.fork()
         if self.pid == 0:
-            self.exec_in_child(child, fail_write, tty)
-        for fd in [*child_fds, fail_write]:
+            channel.close()
+            self.exec_in_child(child, fail_write, child_channel)
+        for fd in [*child_fds, fail_write, child_channel.detach()]:
             os.close(fd)
+        if (listener := self.interceptor.accept(channel)) is not None:
+            self.shim.watch_fd(listener, select.EPOLLIN, (self.container or self).on_call)
+        channel.close()
         error = os.read(fail_read, CHUNK)
         os.close(fail_read)
         self.ticks = start_ticks(self.pid)
@@ -144,11 +154,11 @@ class ShimProcess:
         self.save_state()
         return error.decode(errors="replace")
 
-    def exec_in_child(self, child: tuple[int, int, int], error_fd: int, tty: bool) -> None:
+    def exec_in_child(self, child: tuple[int, int, int], error_fd: int, channel: socket.socket) -> None:
         """Turn the forked child into the program. Never returns."""
         try:
             os.setsid()
-            if tty:
+            if self.spec.get("tty"):
                 fcntl.ioctl(child[0], termios.TIOCSCTTY, 0)
             for target, fd in enumerate(child):
                 os.dup2(fd, target)
@@ -166,20 +176,27 @@ class ShimProcess:
             os.chdir(self.spec["cwd"])
             if self.connection is None:
                 adopt_orphans()  # As with process 1 of a container, all of the program's descendants stay below it.
+            self.interceptor.install(channel)
             os.execvpe(self.spec["argv"][0], self.spec["argv"], self.spec["env"])
         except FileNotFoundError as failure:
             program = self.spec["argv"][0]
             if failure.filename == self.spec["cwd"]:
                 error = f"no such working directory: {failure.filename}"
             elif "/" in program:
-                error = "no such file or directory"
+                error = "no such file or directory" + self.explain_hidden_program()
             else:
                 error = "executable file not found in $PATH"
             os.write(error_fd, f'exec: "{program}": {error}'.encode())
         except BaseException as failure:
-            os.write(error_fd, ('exec: "{}": {}'.format(self.spec["argv"][0], failure)).encode())
+            hint = self.explain_hidden_program() if getattr(failure, "filename", None) == self.spec["argv"][0] else ""
+            os.write(error_fd, 'exec: "{}": {}{}'.format(self.spec["argv"][0], failure, hint).encode())
         finally:
             os._exit(START_FAILED)
+
+    def explain_hidden_program(self) -> str:
+        if self.spec.get("hidden_program") != self.spec["argv"][0]:
+            return ""
+        return "; a pod does not see your files, so name the program in the setting images, or mount a hostPath"
 
     def mount_volumes(self) -> None:
         arguments = self.spec.get("mounts")
@@ -191,8 +208,6 @@ class ShimProcess:
             self.namespaces.enter()
         elif landlock := self.spec.get("landlock"):
             restrict_files(landlock["rules"], landlock["abi"])
-            if landlock["deny_sockets"]:
-                deny_unix_sockets()
 
     def change_user(self) -> None:
         user: int | None = self.spec.get("user")
@@ -214,6 +229,21 @@ class ShimProcess:
         os.setgid(group or 0)
         if user is not None:
             os.setuid(user)
+
+    def on_call(self, listener: int, events: int) -> None:
+        try:
+            if not self.interceptor.serve(listener):
+                self.shim.unwatch_fd(listener)
+                os.close(listener)
+        except NotKept as refusal:
+            self.end_with(str(refusal))
+
+    def end_with(self, message: str) -> None:
+        """Kill the container, with ``message`` in its log and its status."""
+        if self.log is not None and not self.message:
+            self.message = message
+            self.log.write(2, f"podium: {message}\n".encode())
+        self.kill(signal.SIGKILL)
 
     def on_output_readable(self, fd: int, events: int) -> None:
         try:
@@ -319,7 +349,7 @@ class ShimProcess:
         self.release_resources()
         if self.memory.exceeded:
             self.reason, self.signal, self.code = "OOMKilled", int(signal.SIGKILL), 128 + signal.SIGKILL
-        self.message = self.termination_message()
+        self.message = self.message or self.termination_message()
         self.finished = exited_at  # Set last, because closing the output above would report an incomplete state.
         self.save_state()
         self.report_exit()

@@ -11,10 +11,12 @@ import msgspec
 from orchestrator.kubelet.runtime.process.capabilities import dropped_capabilities
 from orchestrator.kubelet.runtime.process.container_files import (
     create_container_folder,
+    create_temporary_alias,
     locate_container_path,
     normalize_container_path,
     normalize_mounts,
 )
+from orchestrator.kubelet.runtime.process.host_ports import is_served_directly
 from orchestrator.kubelet.runtime.process.images import Program
 from orchestrator.kubelet.runtime.process.isolation.policy import IsolationPolicy
 from orchestrator.kubelet.runtime.process.pod_files import StoredPod
@@ -34,7 +36,10 @@ def prepare_container(
     isolation: IsolationPolicy,
     own_network: bool,
 ) -> dict[str, Any]:
-    """Create the container's directory ``folder``, and return the specification of its process. Raises ``OSError``."""
+    """Create the container's directory ``folder``, and return the specification of its process.
+
+    Raises ``OSError`` and ``RuntimeFailure``.
+    """
     folder, kernel = folder.resolve(), isolation.kernel
     config = msgspec.structs.replace(
         config,
@@ -49,10 +54,14 @@ def prepare_container(
     root = PUBLIC_MOUNT_ROOT / folder.name if mounted else files
     volume_paths = [path for mount in config.mounts for path in (mount.source, mount.target)]
     # Landlock cannot give a container a /tmp of its own.
-    temporary_folder = {"TMPDIR": str(folder / "tmp")} if kernel.confines_pods and not mounted else {}
+    has_own_temporary_folder = kernel.confines_pods and not mounted
+    temporary_folder = {"TMPDIR": str(create_temporary_alias(folder))} if has_own_temporary_folder else {}
     argv = program.build_argv(config.command, config.args)
     env = _build_default_environment(pod, root, program) | temporary_folder | program.env | dict(config.env)
-    config = msgspec.structs.replace(config, command=tuple(argv), args=(), env=tuple(env.items()))
+    finds_volumes = config.uses_podium_root or (program.ignores_volumes and not config.command)
+    config = msgspec.structs.replace(
+        config, command=tuple(argv), args=(), env=tuple(env.items()), uses_podium_root=finds_volumes
+    )
     return {
         "argv": argv,
         "env": env,
@@ -60,10 +69,17 @@ def prepare_container(
         "log": str(folder / "log"),
         "mounts": [str(root), str(files), *volume_paths] if mounted_by_script else [],
         "message_path": locate_container_path(files, config.mounts, config.termination_message_path),
+        "pod_address": "" if own_network or pod.config.host_network else pod.sandbox.ip,
+        "public_ports": [(port.protocol, port.port) for port in pod.config.ports if is_served_directly(port)],
+        "hidden_program": argv[0] if pod.config.strict and argv[0] != program.argv[0] and _is_program(argv[0]) else "",
         "may_create_cgroup": kernel.root,
         **_describe_process(config, keeps_capabilities=kernel.root or not kernel.namespaces),
         **isolation.plan_container(pod.config, config, program=program.argv, folder=folder, root=root),
     }
+
+
+def _is_program(path: str) -> bool:
+    return os.path.isabs(path) and os.path.isfile(path) and os.access(path, os.X_OK)
 
 
 def _build_search_path(program: Program) -> str:

@@ -6,7 +6,7 @@ import msgspec
 
 from orchestrator.kubelet.support import CLAIM_FIELDS, RuntimeSupport
 
-SHARED_FILES = "containers are processes that see the files of the machine"
+SHARED_FILES = "a process can always write to its own directory"
 PLAIN_VOLUMES = "volumes are plain bind mounts or symbolic links"
 READ_ONLY_FIELDS = ("containers.volumeMounts.readOnly", "containers.volumeMounts.recursiveReadOnly")
 NO_PROFILES = "security profiles are not applied to processes"

@@ -5,8 +5,6 @@ See ``Documentation/userspace-api/landlock.rst`` of the kernel.
 
 from __future__ import annotations
 
-import ctypes
-import errno
 import os
 import stat
 import struct
@@ -26,10 +24,6 @@ FILE_RIGHTS = EXECUTE | WRITE_FILE | READ_FILE | TRUNCATE | RESOLVE_UNIX
 READ_RIGHTS = EXECUTE | READ_FILE | READ_DIR
 SCOPES = {"abstract-sockets": 1, "signals": 2}
 RULE_PATH_BENEATH = 1
-
-SOCKET_CALLS = {"x86_64": (0xC000003E, 41), "aarch64": (0xC00000B7, 198)}
-"""For each architecture, its number in seccomp filters and the number of the system call ``socket``."""
-IO_URING_SETUP, X32_CALLS = 425, 0x40000000
 
 
 def read_abi_version() -> int:
@@ -78,28 +72,3 @@ def _enforce_ruleset(ruleset: int) -> None:
         set_process_option(syscalls.PR_SET_NO_NEW_PRIVS, 1)
         call_kernel("landlock_restrict_self", ruleset, 0)
     os.close(ruleset)
-
-
-def deny_unix_sockets() -> None:
-    """Install a seccomp filter that refuses new Unix sockets, except connected pairs.
-
-    Before ``RESOLVE_UNIX_ABI``, Landlock lets a process connect to every socket of its user, and the sockets of a shim
-    or of the user's systemd start unconfined programs.
-    """
-    architecture, socket_call = SOCKET_CALLS[os.uname().machine]
-    load, jump_if_equal, jump_if_at_least, finish = 0x20, 0x15, 0x35, 0x06
-    instructions = (  # operation, instructions to skip if true and if false, operand
-        (load, 0, 0, 4),  # the architecture
-        (jump_if_equal, 0, 7, architecture),
-        (load, 0, 0, 0),  # the number of the call
-        (jump_if_at_least, 5, 0, X32_CALLS),
-        (jump_if_equal, 4, 0, IO_URING_SETUP),  # io_uring can create sockets too.
-        (jump_if_equal, 0, 2, socket_call),
-        (load, 0, 0, 16),  # the address family
-        (jump_if_equal, 1, 0, 1),  # AF_UNIX
-        (finish, 0, 0, 0x7FFF0000),  # SECCOMP_RET_ALLOW
-        (finish, 0, 0, 0x50000 | errno.EACCES),  # SECCOMP_RET_ERRNO
-    )
-    program = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *fields) for fields in instructions))
-    header = struct.pack("HP", len(instructions), ctypes.addressof(program))
-    call_kernel("prctl", syscalls.PR_SET_SECCOMP, 2, header, 0, 0)

@@ -4,7 +4,7 @@ A container sees directories of the machine, in which no mount point may be crea
 mount point, the container gets a *mirror* in its place: a directory of its own, into which each entry of the machine's
 directory is mounted. An overlay would also keep the container's writes to the subdirectories from the machine.
 
-The plan uses only operations that the shims of earlier releases know, because those shims still restart containers.
+The plan uses only operations that the shims of the previous release know, because those shims still restart containers.
 """
 
 from __future__ import annotations
@@ -34,11 +34,6 @@ class _NotMountable(Exception):
     """A volume cannot be at its ``mountPath``. The message is the reason."""
 
 
-def describe_misplaced_volumes(volumes: Sequence[Mount], reason: str) -> str:
-    paths = " and the ".join(f"volume for {volume.target} is at $PODIUM_ROOT{volume.target}" for volume in volumes)
-    return f"The {paths}, because {reason}"
-
-
 class MountPathPlanner:
     """Adds volumes to the ``steps`` that build the rest of a container's root directory.
 
@@ -49,6 +44,8 @@ class MountPathPlanner:
         self, view: ContainerView, steps: Sequence[Step], *, program_paths: set[Path], named_paths: set[Path]
     ) -> None:
         self.warnings: list[str] = []
+        self.misplaced: dict[Mount, str] = {}
+        """The volumes that are only below ``PODIUM_ROOT``, each with the reason."""
         self._view = view
         self._steps = list(steps)
         self._first_volume = len(steps)
@@ -70,7 +67,7 @@ class MountPathPlanner:
             try:
                 self._add_volume(volume)
             except _NotMountable as reason:
-                self.warnings.append(describe_misplaced_volumes([volume], str(reason)))
+                self.misplaced[volume] = str(reason)
         steps, seals = [], list[Step]()
         for position, step in enumerate(self._steps):
             steps.append(step)

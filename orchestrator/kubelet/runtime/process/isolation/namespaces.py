@@ -24,6 +24,8 @@ SHARED_MEMORY_FOLDER = "shm"
 """The directory in the pod's folder that the containers see as ``/dev/shm``."""
 TIOCSPTLCK, TIOCGPTPEER = 0x40045431, 0x5441
 SUCCESS = b"\0"
+FIRST_MAPPED_ID = 0x7000_0000
+"""The machine's ID for root in a strictly confined container. It lies above the usual ranges of ``/etc/subuid``."""
 
 
 def enter_pod_namespaces(folder: str, *, own_ipc: bool) -> None:
@@ -144,8 +146,8 @@ def _write_process_file(process: str, name: str, text: str) -> None:
         file.write(text)
 
 
-def print_usable_namespaces(folder: str) -> None:
-    """Create a small container in ``folder``. Print the words ``mount``, ``user`` and ``tmpfs`` for what works."""
+def print_usable_namespaces(folder: str, data_dir: str) -> None:
+    """Create a small container in ``folder``. Print ``mount``, ``user``, ``tmpfs`` and ``data`` for what works."""
     enter_pod_namespaces(folder, own_ipc=True)
     start_pod_init()
     steps = [
@@ -153,9 +155,11 @@ def print_usable_namespaces(folder: str) -> None:
         ("mount", "/dev/pts", {"kind": "devpts"}),
         ("protect", "/proc/sys", {}),
     ]
-    for name, id_map in (("mount", ""), ("user", "0 1 1")):
+    for name, id_map in (("mount", ""), ("user", f"0 {FIRST_MAPPED_ID} 1")):
         namespaces = ContainerNamespaces({"staging": folder, "steps": steps, "id_map": id_map})
         print(name, flush=True)
-    tmpfs = syscalls.clone_tree(os.open(os.path.join(folder, SHARED_MEMORY_FOLDER), os.O_PATH))
-    syscalls.set_mount_attributes(tmpfs, syscalls.MOUNT_ATTR_IDMAP, user_namespace=namespaces.descriptors["user"])
-    print("tmpfs", flush=True)
+    user_namespace = namespaces.descriptors["user"]
+    for name, path in (("tmpfs", os.path.join(folder, SHARED_MEMORY_FOLDER)), ("data", data_dir)):
+        tree = syscalls.clone_tree(os.open(path, os.O_PATH))
+        syscalls.set_mount_attributes(tree, syscalls.MOUNT_ATTR_IDMAP, user_namespace=user_namespace, recursive=False)
+        print(name, flush=True)

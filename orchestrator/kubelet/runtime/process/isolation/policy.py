@@ -1,13 +1,13 @@
 """Decides how a pod and its containers are confined, and expresses the decision for the shim.
 
 No confined pod sees the data directory or other pods. A strictly confined pod also sees only the machine's system
-directories, cannot change them, and does not run as a user of the machine if the daemon is root.
+directories, cannot change them, and has no rights of root on the machine if the kernel can map its IDs.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -17,8 +17,9 @@ from orchestrator.kubelet.container_config.hosts_file import HOSTS_PATH, POD_HOS
 from orchestrator.kubelet.mountinfo import find_aliases, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.isolation import landlock
-from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport
-from orchestrator.kubelet.runtime.process.isolation.mount_paths import MountPathPlanner, describe_misplaced_volumes
+from orchestrator.kubelet.runtime.process.isolation.kernel_support import WAY_OUT, KernelSupport
+from orchestrator.kubelet.runtime.process.isolation.mount_paths import MountPathPlanner
+from orchestrator.kubelet.runtime.process.isolation.namespaces import FIRST_MAPPED_ID
 from orchestrator.kubelet.runtime.process.isolation.program_files import (
     find_code_files,
     find_named_paths,
@@ -29,13 +30,19 @@ from orchestrator.kubelet.runtime.process.isolation.view import (
     TERMINATION_LOG,
     ContainerView,
     list_home_folders,
+    list_private_files,
     plan_landlock_rules,
     plan_mounts,
 )
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, Mount, PidNamespaceMode, SandboxConfig
+from orchestrator.kubelet.runtime.runtime import (
+    PODIUM_ROOT_ANNOTATION,
+    ContainerConfig,
+    Mount,
+    PidNamespaceMode,
+    SandboxConfig,
+)
 
-FIRST_MAPPED_ID = 0x7000_0000
-"""The machine's ID for root in a strictly confined container. It lies above the usual ranges of ``/etc/subuid``."""
+TOKEN_PATH = "/var/run/secrets/kubernetes.io/serviceaccount"
 MAPPED_IDS = 65536
 
 
@@ -47,8 +54,9 @@ class IsolationPolicy(msgspec.Struct, frozen=True):
 
     def check_pod(self, pod: SandboxConfig) -> None:
         """Raise ``RuntimeFailure`` if the pod must be confined strictly and this machine cannot do that."""
-        if pod.strict and (reason := self.kernel.explain_missing_strictness()):
-            raise RuntimeFailure("NotConfined", f"the pod must be confined strictly, but {reason}")
+        if pod.strict and (reason := self.kernel.explain_missing_strictness(trusted=pod.trusted)):
+            remedy = WAY_OUT if pod.trusted else "its namespace enforces the Pod Security level baseline or restricted"
+            raise RuntimeFailure("NotConfined", f"the pod must be confined strictly, but {reason}; {remedy}")
 
     def list_shim_options(self, pod: SandboxConfig) -> list[str]:
         """The namespaces and Landlock scopes that the shim creates for all containers of the pod."""
@@ -69,26 +77,53 @@ class IsolationPolicy(msgspec.Struct, frozen=True):
         """The entries of a process specification that confine the container, and ``warnings`` about its volumes.
 
         ``container`` has the complete command and environment, and ``program`` is that of its image. Blocking.
+        Raises ``RuntimeFailure`` if the container would miss a volume.
         """
         # The view has the pod's /etc/hosts if the pod has its own network. Other pods need the machine's names.
         volumes = [mount for mount in container.mounts if not _is_generated_hosts_file(mount)]
-        warnings = [describe_misplaced_volumes(volumes, "this machine permits no mount namespaces")] if volumes else []
-        if not self.kernel.confines_pods:
-            return {"warnings": warnings}
         strict = pod.strict and not container.privileged
-        view = self._build_view(pod, container, program, folder.resolve(), root)
+        maps_ids = strict and self._can_map_ids(pod, container)
         if not self.kernel.namespaces:
-            deny_sockets = strict and self.kernel.landlock_abi < landlock.RESOLVE_UNIX_ABI
-            plan = {"rules": plan_landlock_rules(view), "abi": self.kernel.landlock_abi, "deny_sockets": deny_sockets}
-            return {"landlock": plan, "warnings": warnings}
-        own_ids = (container.user, container.group, *container.supplemental_groups)
-        id_map = format_id_map(own_ids) if strict and self.kernel.root else ""
+            elsewhere = (volume for volume in volumes if os.path.realpath(volume.target) != volume.source)
+            misplaced = dict.fromkeys(elsewhere, "this machine permits no mount namespaces")
+            warnings = list(_accept_misplaced_volumes(container, misplaced))
+            if not self.kernel.confines_pods:
+                return {"warnings": warnings}
+        view = self._build_view(pod, container, program, folder.resolve(), root)
+        if strict and self.kernel.root and not maps_ids:
+            view = msgspec.structs.replace(view, hidden=view.hidden | set(list_private_files(Path("/etc"))))
+        if not self.kernel.namespaces:
+            return {**self._plan_landlock(pod, view, dict(container.env)), "warnings": warnings}
         planner = _create_planner(view, container, program)
         steps = planner.plan([*volumes, *_list_message_mounts(view, container.termination_message_path)])
         if strict:
             steps.append(("seal", "/", {}))
+        id_map = format_id_map((container.user, container.group, *container.supplemental_groups)) if maps_ids else ""
         plan = {"staging": str(view.folder / "mnt"), "steps": steps, "id_map": id_map}
-        return {"namespaces": plan, "warnings": planner.warnings}
+        warnings = [*_accept_misplaced_volumes(container, planner.misplaced), *planner.warnings]
+        return {"namespaces": plan, "warnings": warnings}
+
+    def _can_map_ids(self, pod: SandboxConfig, container: ContainerConfig) -> bool:
+        """A trusted pod keeps the machine's IDs if it would otherwise lose its volumes or rights that it asks for."""
+        if not pod.trusted:
+            return self.kernel.id_mapping
+        shares_machine = pod.host_network or pod.sharing.host_ipc or pod.sharing.processes is PidNamespaceMode.NODE
+        return self.kernel.volume_id_mapping and not (shares_machine or container.add_capabilities or container.devices)
+
+    def _plan_landlock(self, pod: SandboxConfig, view: ContainerView, env: dict[str, str]) -> dict[str, Any]:
+        rules = plan_landlock_rules(view)
+        plan = {
+            "rules": rules,
+            "abi": self.kernel.landlock_abi,
+            "deny_sockets": view.strict and self.kernel.landlock_abi < landlock.RESOLVE_UNIX_ABI,
+            # A hostile program could change the address of a socket after the shim has checked it.
+            "local_ipc": view.strict and pod.trusted and self.kernel.inspects_children,
+        }
+        if view.strict:  # A shell would find programs in hidden directories, and then fail to run them.
+            allowed = [Path(path) for path, _ in rules]
+            folders = (folder for folder in env["PATH"].split(":") if _is_within_reach(folder, allowed))
+            env = env | {"PATH": ":".join(folders)}
+        return {"landlock": plan, "env": env}
 
     def _build_view(
         self, pod: SandboxConfig, container: ContainerConfig, program: Sequence[str], folder: Path, root: Path
@@ -115,6 +150,25 @@ class IsolationPolicy(msgspec.Struct, frozen=True):
 
 
 NO_ISOLATION = IsolationPolicy()
+
+
+def _accept_misplaced_volumes(container: ContainerConfig, misplaced: Mapping[Mount, str]) -> Iterator[str]:
+    """Yield a warning for each volume that is only below ``PODIUM_ROOT``, or raise ``RuntimeFailure``."""
+    for volume, reason in misplaced.items():
+        is_token = volume.is_generated and volume.target == TOKEN_PATH
+        if volume in container.mounts and not is_token and not container.uses_podium_root:
+            raise RuntimeFailure(
+                "FailedMount",
+                f"the volume for {volume.target} cannot be put at its mountPath, because {reason}; if the program "
+                f"looks for it at $PODIUM_ROOT{volume.target}, give the pod the annotation "
+                f"{PODIUM_ROOT_ANNOTATION}=true",
+            )
+        yield f"The volume for {volume.target} is at $PODIUM_ROOT{volume.target}, because {reason}"
+
+
+def _is_within_reach(folder: str, allowed: Iterable[Path]) -> bool:
+    path = Path(os.path.realpath(folder))
+    return not os.path.isabs(folder) or any(path.is_relative_to(place) or place.parent == path for place in allowed)
 
 
 def _is_generated_hosts_file(mount: Mount) -> bool:

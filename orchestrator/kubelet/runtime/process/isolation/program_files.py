@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Collection, Iterator, Sequence
+from itertools import islice
 from pathlib import Path
 from shutil import which
 
@@ -15,8 +16,10 @@ INSTALLATION_FOLDERS = ("bin", "lib", "lib64", "libexec", "share")
 """The parts of an installation prefix. Other entries may be private, such as the credentials in ``~/.cargo``."""
 ENVIRONMENT_MARKERS = ("pyvenv.cfg", "conda-meta", "shims")
 """The entries that mark a directory as a virtual environment or a version manager, which is needed as a whole."""
-SCRIPT_SUFFIXES = (".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".pl", ".php")
+SCRIPT_SUFFIXES = (".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".pl", ".php", ".sh")
 """The suffixes of scripts that import modules from their own directory."""
+PROJECT_MARKERS = ("pyproject.toml", "setup.py", "package.json", "Gemfile", "composer.json")
+"""The files that mark the top directory of a project, from which its scripts import modules too."""
 ABSOLUTE_PATH = re.compile(r"(?<![\w.}])/[\w./@+-]+")
 MAX_INDIRECTIONS = 8
 """The longest chain of symbolic links and interpreters that is followed."""
@@ -32,7 +35,7 @@ def find_program_files(argv: Sequence[str], private_folders: Collection[Path]) -
     for argument in argv:
         path = Path(os.path.normpath(argument.partition("=")[2] if argument.startswith("-") else argument))
         if path.is_absolute():
-            paths |= {path, path.parent} if path.suffix in SCRIPT_SUFFIXES else {path}
+            paths |= {path, *_find_import_folders(path)}
     return {path for path in paths if os.path.exists(path) and not is_private(path)}
 
 
@@ -45,8 +48,17 @@ def find_named_paths(texts: Sequence[str]) -> set[Path]:
 def find_code_files(argv: Sequence[str], search_path: str) -> set[Path]:
     """The executable of ``argv`` with its installation, and the scripts among the arguments, but no data files."""
     paths = set(_find_executable_files(which(argv[0], path=search_path) or "", (), MAX_INDIRECTIONS))
-    paths |= {path for path in find_named_paths(argv) if path.suffix in (*SCRIPT_SUFFIXES, ".sh", ".jar")}
+    paths |= {path for path in find_named_paths(argv) if path.suffix in (*SCRIPT_SUFFIXES, ".jar")}
     return {path for path in paths if os.path.exists(path)}
+
+
+def _find_import_folders(path: Path) -> Iterator[Path]:
+    """If ``path`` is a script: its directory, and the project that contains it."""
+    script = Path(os.path.realpath(path))
+    if path.suffix in SCRIPT_SUFFIXES or (script.parent.name not in ("bin", "sbin") and _read_interpreters(script)):
+        yield from (path.parent, script.parent) if path.suffix in SCRIPT_SUFFIXES else (script.parent,)
+        projects = (top for top in script.parents if any(os.path.exists(top / name) for name in PROJECT_MARKERS))
+        yield from islice(projects, 1)
 
 
 def _find_executable_files(name: str, private_folders: Collection[Path], indirections: int) -> Iterator[Path]:
@@ -71,6 +83,10 @@ def _find_installation_files(prefix: Path) -> Iterator[Path]:
         yield from (prefix / name for name in INSTALLATION_FOLDERS if (prefix.name, name) != (".local", "share"))
     for path_file in prefix.glob("lib/python*/site-packages/*.pth"):  # Editable installations are listed here.
         yield from (Path(os.path.normpath(line)) for line in _read_lines(path_file) if line.startswith("/"))
+    for finder in prefix.glob("lib/python*/site-packages/__editable___*_finder.py"):  # Or here, by setuptools.
+        mappings = (line for line in _read_lines(finder) if line.startswith(("MAPPING", "NAMESPACES")))
+        for location in re.findall(r"'(/[^']*)'", "".join(mappings)):
+            yield from (Path(location), Path(f"{location}.py"))
 
 
 def _read_interpreters(script: Path) -> list[str]:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import os
 import pwd
+import stat
 from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -77,6 +79,16 @@ def list_home_folders() -> set[Path]:
     real_homes = {Path(os.path.realpath(home)) for home in ("/home", os.path.expanduser("~"), *homes)}
     # Service accounts may have a system directory as their home.
     return real_homes - {ROOT, *(path for name in SYSTEM_FOLDERS for path in (ROOT / name, (ROOT / name).resolve()))}
+
+
+def list_private_files(folder: Path) -> Iterator[Path]:
+    """The files and directories below ``folder`` that not every user may read."""
+    with suppress(OSError), os.scandir(folder) as entries:
+        for entry in entries:
+            if not entry.stat(follow_symlinks=False).st_mode & stat.S_IROTH:
+                yield Path(entry.path)
+            elif entry.is_dir(follow_symlinks=False):
+                yield from list_private_files(Path(entry.path))
 
 
 def plan_mounts(view: ContainerView) -> list[Step]:

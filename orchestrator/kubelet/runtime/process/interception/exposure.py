@@ -1,0 +1,95 @@
+"""Finds the servers of a container that other machines can reach, where the shim cannot intercept its calls."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+
+from orchestrator.kubelet.runtime.process.interception.ports import NotKept
+from orchestrator.kubelet.runtime.process.interception.sockets import MAPPED_PREFIX, TCP, UDP, is_loopback
+from orchestrator.kubelet.runtime.process.shim_tree import children_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+CHECK_SECONDS = 0.1
+TABLES = {"tcp": TCP, "tcp6": TCP, "udp": UDP, "udp6": UDP}
+SERVER_STATES = {TCP: b"0A", UDP: b"07"}
+"""Listening, and not connected."""
+
+
+class ExposureWatch:
+    """Looks for new servers until the monotonic time ``deadline``."""
+
+    def __init__(self, deadline: float, public_ports: list[tuple[str, int]]) -> None:
+        self._public_ports = public_ports
+        self.deadline = deadline
+        self.next_check = time.monotonic() + CHECK_SECONDS
+        self._known = set(_list_exposed_sockets())
+
+    def check(self, roots: Iterable[int]) -> None:
+        """Raise ``NotKept`` if a process below ``roots`` has opened such a server since the last check."""
+        self.next_check = time.monotonic() + CHECK_SECONDS
+        exposed = _list_exposed_sockets()
+        new = {name for name in exposed.keys() - self._known if exposed[name][:2] not in self._public_ports}
+        self._known = set(exposed)
+        if not new:
+            return
+        held, hidden_users = _list_held_sockets(_list_descendants(roots))
+        if hidden_users:  # A socket of such a user that no visible process holds belongs to a hidden one.
+            visible, _ = _list_held_sockets(int(name) for name in os.listdir("/proc") if name.isdigit())
+            held |= {name for name in new - visible if exposed[name][2] in hidden_users}
+        for name in new & held:
+            raise NotKept(*exposed[name][:2])
+
+
+def _list_exposed_sockets() -> dict[str, tuple[str, int, int]]:
+    """The protocol, port and user of the machine's servers outside of loopback, by their names in ``/proc/PID/fd``."""
+    with open("/proc/sys/net/ipv4/ip_local_port_range", "rb") as file:
+        first_client_port, last_client_port = map(int, file.read().split())
+    sockets = {}
+    for table, protocol in TABLES.items():
+        try:
+            with open(f"/proc/net/{table}", "rb") as file:
+                rows = [row for line in file if (row := line.split())[3] == SERVER_STATES[protocol]]
+        except FileNotFoundError:
+            continue  # The kernel has no IPv6.
+        for row in rows:
+            words, _, digits = row[1].partition(b":")
+            host = b"".join(int(words[i : i + 8], 16).to_bytes(4, sys.byteorder) for i in range(0, len(words), 8))
+            port = int(digits, 16)
+            is_client = protocol == UDP and first_client_port <= port <= last_client_port
+            if not is_client and not is_loopback(host.removeprefix(MAPPED_PREFIX)):
+                sockets[f"socket:[{int(row[9])}]"] = (protocol, port, int(row[7]))
+    return sockets
+
+
+def _list_descendants(roots: Iterable[int]) -> list[int]:
+    pids = list(roots)
+    for pid in pids:
+        pids += children_of(pid)
+    return pids
+
+
+def _list_held_sockets(pids: Iterable[int]) -> tuple[set[str], set[int]]:
+    """The open files of the processes, and the users of those processes whose files cannot be listed."""
+    files, hidden_users = set[str](), set[int]()
+    for pid in pids:
+        try:
+            try:
+                files |= {_read_link(f"/proc/{pid}/fd/{name}") for name in os.listdir(f"/proc/{pid}/fd")}
+            except PermissionError:
+                with open(f"/proc/{pid}/status", "rb") as status:
+                    hidden_users.update(int(line.split()[4]) for line in status if line.startswith(b"Uid:"))
+        except (FileNotFoundError, ProcessLookupError):
+            continue
+    return files, hidden_users
+
+
+def _read_link(path: str) -> str:
+    try:
+        return os.readlink(path)
+    except FileNotFoundError:
+        return ""  # The descriptor has just been closed.

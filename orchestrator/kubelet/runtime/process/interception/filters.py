@@ -1,0 +1,145 @@
+"""Builds and installs the seccomp filters of a container. See ``seccomp(2)`` and ``seccomp_unotify(2)``."""
+
+from __future__ import annotations
+
+import ctypes
+import errno
+import os
+import struct
+
+from orchestrator.kubelet.runtime.process.isolation import syscalls
+from orchestrator.kubelet.runtime.process.shim_modules import socket
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    Instruction = tuple[int, int, int, int]
+    """An operation of classic BPF, the instructions to skip if it is true and if it is false, and its operand."""
+    Condition = tuple[int, int, int]
+    """The position of an argument, a jump that compares its lower half with a value, and that value."""
+    Rule = tuple[str, Sequence[Condition], int]
+    """The name of a system call, the conditions that must all hold, and the action."""
+
+LOAD, IF_EQUAL, IF_AT_LEAST, IF_ANY_BIT, RETURN = 0x20, 0x15, 0x35, 0x45, 0x06
+ALLOW, NOTIFY, SKIP = 0x7FFF0000, 0x7FC00000, 0x50000
+DENY = SKIP | errno.EACCES
+NEW_LISTENER, WAIT_KILLABLE = 1 << 3, 1 << 5
+X32_CALLS = 0x40000000
+ALL_BITS = 0xFFFFFFFF
+
+ARCHITECTURES = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
+_NUMBERS = {
+    "bind": (49, 200),
+    "connect": (42, 203),
+    "io_uring_setup": (425, 425),
+    "link": (86, None),
+    "linkat": (265, 37),
+    "listen": (50, 201),
+    "open": (2, None),
+    "openat": (257, 56),
+    "prctl": (157, 167),
+    "seccomp": (317, 277),
+    "sendmmsg": (307, 269),
+    "sendmsg": (46, 211),
+    "sendto": (44, 206),
+    "setsockopt": (54, 208),
+    "socket": (41, 198),
+    "unlink": (87, None),
+    "unlinkat": (263, 35),
+}
+CALL_NUMBERS = {
+    name: number
+    for name, numbers in _NUMBERS.items()
+    for machine, number in zip(ARCHITECTURES, numbers, strict=True)
+    if number is not None and machine == os.uname().machine
+}
+"""Empty on other architectures."""
+
+
+def list_port_rules() -> list[Rule]:
+    return [
+        *((name, (), NOTIFY) for name in ("bind", "listen", "connect")),
+        ("sendto", [(5, IF_ANY_BIT, ALL_BITS)], NOTIFY),  # Only a call with a destination, never a plain ``send``.
+        # Libraries that write to streams with these calls pass this flag, which has no meaning for datagrams.
+        ("sendmsg", [(2, IF_ANY_BIT, socket.MSG_NOSIGNAL)], ALLOW),
+        ("sendmmsg", [(3, IF_ANY_BIT, socket.MSG_NOSIGNAL)], ALLOW),
+        *((name, (), NOTIFY) for name in ("sendmsg", "sendmmsg")),
+        ("setsockopt", [(1, IF_EQUAL, socket.IPPROTO_IPV6), (2, IF_EQUAL, socket.IPV6_V6ONLY)], NOTIFY),
+    ]
+
+
+def list_ipc_rules() -> list[Rule]:
+    """The flags select the calls of ``sem_open`` and ``shm_open``, so that other files are opened at full speed."""
+    rules: list[Rule] = [(name, (), NOTIFY) for name in ("bind", "connect", "link", "linkat", "unlink", "unlinkat")]
+    for name, flags in (("open", 1), ("openat", 2)):
+        rules.append((name, [(flags, IF_ANY_BIT, os.O_DIRECTORY | os.O_PATH)], ALLOW))
+        rules.append((name, [(flags, IF_ANY_BIT, os.O_NOFOLLOW | os.O_EXCL)], NOTIFY))
+    return rules
+
+
+def intercept_calls(rules: Sequence[Rule]) -> int:
+    """Apply ``rules`` to this process and its descendants. Returns the descriptor on which their calls arrive.
+
+    Raises ``OSError``, as when an outer program, such as a container manager, already intercepts calls.
+    """
+    # The shim could not read the calls of a process that is not dumpable.
+    rules = [*rules, ("prctl", [(0, IF_EQUAL, syscalls.PR_SET_DUMPABLE), (1, IF_EQUAL, 0)], SKIP)]
+    try:
+        return _install(rules, NEW_LISTENER | WAIT_KILLABLE, foreign_action=ALLOW)
+    except OSError as error:
+        if error.errno != errno.EINVAL:
+            raise
+    return _install(rules, NEW_LISTENER, foreign_action=ALLOW)  # Before Linux 5.19
+
+
+def deny_unix_sockets(*, except_streams: bool) -> None:
+    """Refuse new Unix sockets, except connected pairs.
+
+    Before ``landlock.RESOLVE_UNIX_ABI``, Landlock lets a process connect to every socket of its user, and the sockets
+    of a shim or of the user's systemd start unconfined programs. A stream reaches them only through ``connect``.
+    """
+    is_unix = (0, IF_EQUAL, socket.AF_UNIX)
+    kinds = [(1, IF_ANY_BIT, socket.SOCK_DGRAM)] if except_streams else []  # SOCK_RAW has this bit too.
+    rules: list[Rule] = [("io_uring_setup", (), DENY), ("socket", [is_unix, *kinds], DENY)]
+    _install(rules, 0, foreign_action=DENY)
+
+
+def pack_program(instructions: Sequence[Instruction]) -> tuple[bytes, object]:
+    """Return a ``struct sock_fprog``, and the buffer that must live as long as that structure is used."""
+    program = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *fields) for fields in instructions))
+    return struct.pack("HP", len(instructions), ctypes.addressof(program)), program
+
+
+def _install(rules: Sequence[Rule], flags: int, *, foreign_action: int) -> int:
+    """``foreign_action`` applies to the calls of other instruction sets, which have other numbers."""
+    if not CALL_NUMBERS:
+        raise OSError(errno.ENOSYS, "the system calls of this architecture are not known")
+    instructions = [
+        (LOAD, 0, 0, 4),
+        (IF_EQUAL, 0, 2, ARCHITECTURES[os.uname().machine]),
+        (LOAD, 0, 0, 0),
+        (IF_AT_LEAST, 0, 1, X32_CALLS),
+        (RETURN, 0, 0, foreign_action),
+        *(instruction for rule in rules if rule[0] in CALL_NUMBERS for instruction in _compile_rule(*rule)),
+        (RETURN, 0, 0, ALLOW),
+    ]
+    header, _program = pack_program(instructions)
+    try:
+        return syscalls.call_kernel("syscall", CALL_NUMBERS["seccomp"], 1, flags, header)
+    except PermissionError:  # Without CAP_SYS_ADMIN, the process must first give up setuid programs.
+        syscalls.set_process_option(syscalls.PR_SET_NO_NEW_PRIVS, 1)
+        return syscalls.call_kernel("syscall", CALL_NUMBERS["seccomp"], 1, flags, header)
+
+
+def _compile_rule(name: str, conditions: Sequence[Condition], action: int) -> list[Instruction]:
+    tests = [(0, IF_EQUAL, CALL_NUMBERS[name]), *((16 + 8 * index, jump, value) for index, jump, value in conditions)]
+    return compile_tests(tests, action)
+
+
+def compile_tests(tests: Sequence[tuple[int, int, int]], action: int) -> list[Instruction]:
+    """Instructions that return ``action`` if all ``tests`` hold. Each has the offset of a word, a jump and a value."""
+    instructions = [(RETURN, 0, 0, action)]
+    for offset, jump, value in reversed(tests):
+        instructions[:0] = [(LOAD, 0, 0, offset), (jump, 0, len(instructions), value)]
+    return instructions

@@ -1,0 +1,249 @@
+"""The sockets of pods that share the machine's network, on the real kernel, with a neighbour on a private LAN."""
+
+import asyncio
+import os
+import socket
+import subprocess
+from contextlib import contextmanager
+
+import pytest
+
+from orchestrator.kubelet.runtime.process.isolation.syscalls import call_kernel
+from orchestrator.kubelet.runtime.runtime import HostPort, LogOptions, RunState
+from tests.kubelet.runtime.machine import BY_DEFAULT, LANDLOCK, NAMESPACES, NOTHING, UNMAPPED, needs_root
+from tests.kubelet.runtime_conformance import OTHER_UID, UID, read_log, run_container, wait_for_state
+from tests.support.forbid import build_prefix
+from tests.support.polling import wait_until
+
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop, needs_root]
+MACHINE, NEIGHBOUR, CLONE_NEWNET = "192.0.2.2", "192.0.2.1", 0x40000000
+SERVE = """
+import os, sys
+from socket import *
+protocol, host, port, *options = sys.argv[1:]
+server = socket(AF_INET6 if ":" in host else AF_INET, SOCK_DGRAM if protocol == "udp" else SOCK_STREAM)
+if options:
+    server.setsockopt(IPPROTO_IPV6, IPV6_V6ONLY, 1)
+if port != "none":
+    server.bind((host, int(port)))
+if protocol == "tcp":
+    server.listen()
+print(server.getsockname()[1], flush=True)
+while protocol == "udp":
+    server.sendto(os.environ["POD_IP"].encode(), server.recvfrom(99)[1])
+while True:
+    server.accept()[0].send(os.environ["POD_IP"].encode())
+"""
+
+
+@contextmanager
+def enter_network(descriptor=None):
+    """Move this thread, and the threads and processes that it starts, into a network namespace."""
+    previous = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+    call_kernel("unshare", CLONE_NEWNET) if descriptor is None else call_kernel("setns", descriptor, CLONE_NEWNET)
+    try:
+        yield
+    finally:
+        call_kernel("setns", previous, CLONE_NEWNET)
+        os.close(previous)
+
+
+@pytest.fixture
+def lan():
+    """Yields the network namespace of the neighbour."""
+    with enter_network(), open("/proc/thread-self/ns/net") as neighbour, enter_network():
+        path = f"/proc/{os.getpid()}/fd/{neighbour.fileno()}"
+        links = f"link set lo up\nlink add eth0 type veth peer name eth0 netns {path}\n"
+        subprocess.run(["ip", "-b", "-"], input=f"{links}link set eth0 up\naddr add {MACHINE}/24 dev eth0", text=True)
+        with enter_network(neighbour.fileno()):
+            commands = f"link set eth0 up\naddr add {NEIGHBOUR}/24 dev eth0"
+            subprocess.run(["ip", "-b", "-"], input=commands, text=True, check=True)
+        yield neighbour.fileno()
+
+
+@pytest.fixture
+def home(lan, home):
+    return home
+
+
+@pytest.fixture
+def means():
+    return NAMESPACES
+
+
+def open_socket(protocol, timeout=10):
+    sock = socket.socket(type=socket.SOCK_DGRAM if protocol == "udp" else socket.SOCK_STREAM)
+    sock.settimeout(timeout)
+    return sock
+
+
+def fetch(protocol, host, port, timeout=10):
+    with open_socket(protocol, timeout) as client:
+        client.connect((host, port))
+        client.send(b"?" * (protocol == "udp"))
+        return client.recv(99).decode()
+
+
+def reaches(lan, protocol, port):
+    with enter_network(lan):
+        try:
+            return bool(fetch(protocol, MACHINE, port, 0.3))
+        except OSError:
+            return False
+
+
+async def start_server(machine, *arguments, uid=UID, pod=None):
+    """Returns the container, its address and the port."""
+    command = ("/usr/bin/python3", "-c", SERVE, *arguments)
+    await machine.start_pod(uid, pod=pod)
+    container_id = await run_container(machine.kit, *command, name="server", uid=uid)
+    log = await wait_until(lambda: read_log(machine.kit, container_id, LogOptions()), description="the port")
+    return container_id, (await machine.kit.runtime.observe(uid)).sandbox.ip, int(log)
+
+
+async def run_python(machine, container_id, program):
+    command = ["/usr/bin/python3", "-c", f"from socket import *\n{program}"]
+    return (await machine.kit.runtime.exec(container_id, command, 30)).output.decode().strip()
+
+
+def forbid(machine, call):
+    machine.network.wrap_command = lambda config, folder, command: [*build_prefix(call), *command]
+
+
+@pytest.mark.parametrize("means", [NAMESPACES, LANDLOCK, NOTHING])
+@pytest.mark.parametrize(("protocol", "host"), [("tcp", "0.0.0.0"), ("tcp", "::"), ("udp", "0.0.0.0"), ("udp", "::")])
+async def test_two_pods_serve_one_port_on_their_own_addresses_only(machine, lan, protocol, host):
+    servers = [await start_server(machine, protocol, host, "8080", uid=uid) for uid in (UID, OTHER_UID)]
+    assert [fetch(protocol, ip, 8080) for _, ip, _ in servers] == [ip for _, ip, _ in servers]
+    assert not reaches(lan, protocol, 8080)
+
+
+@pytest.mark.parametrize("protocol", ["tcp", "udp"])
+@pytest.mark.parametrize("host_network", [False, True])
+async def test_the_host_network_or_a_host_port_on_all_addresses_serves_the_neighbour(
+    machine, lan, protocol, host_network
+):
+    pod = {"host_network": True} if host_network else {"ports": (HostPort(8080, 8080, protocol.upper(), "0.0.0.0"),)}
+    await start_server(machine, protocol, "0.0.0.0", "8080", pod=pod)
+    assert reaches(lan, protocol, 8080)
+
+
+@pytest.mark.parametrize(
+    "arguments", [("tcp", "0.0.0.0", "0"), ("tcp", "::", "none"), ("tcp", MACHINE, "8080"), ("udp", MACHINE, "8080")]
+)
+async def test_a_server_that_cannot_be_moved_admits_only_this_machine(machine, lan, arguments):
+    _, ip, port = await start_server(machine, *arguments)
+    assert fetch(arguments[0], MACHINE, port) == ip
+    assert not reaches(lan, arguments[0], port)
+
+
+async def test_an_ipv6_only_server_runs_beside_its_ipv4_twin_in_two_pods(machine):
+    twin = "s = create_server(('', 8080)); print(create_connection(('::1', 8080)).recv(99).decode())"
+    for uid in (UID, OTHER_UID):
+        container_id, ip, _ = await start_server(machine, "tcp", "::", "8080", "only", uid=uid)
+        assert await run_python(machine, container_id, twin) == ip
+
+
+@pytest.mark.parametrize("forbidden", ["", "pidfd_getfd"])
+@pytest.mark.parametrize(
+    ("protocol", "program"),
+    [
+        ("tcp", "s = socket(); s.connect(('localhost', 8080))"),
+        ("tcp", "s = create_connection(('::1', 8080), timeout=9)"),
+        ("udp", "s = socket(type=SOCK_DGRAM); s.connect(('127.0.0.1', 8080)); s.send(b'?')"),
+        ("udp", "s = socket(type=SOCK_DGRAM); s.sendmsg([b'?'], [], 0, ('127.0.0.1', 8080))"),
+        ("udp", "s = socket(type=SOCK_DGRAM); s.sendto(b'?', ('127.0.0.1', 8080))"),
+    ],
+)
+async def test_another_container_of_the_pod_reaches_the_server_at_localhost(machine, protocol, program, forbidden):
+    if forbidden:
+        forbid(machine, forbidden)
+    _, ip, _ = await start_server(machine, protocol, "::", "8080")
+    sidecar_id = await run_container(machine.kit, name="sidecar")
+    assert await run_python(machine, sidecar_id, f"{program}; print(s.recv(99).decode())") == ip
+
+
+async def test_other_ports_of_localhost_are_those_of_the_machine(machine):
+    container_id, _, _ = await start_server(machine, "tcp", "0.0.0.0", "8080")
+    with socket.create_server(("127.0.0.1", 9090)):
+        program = "print(create_connection(('127.0.0.1', 9090)).getpeername())"
+        assert await run_python(machine, container_id, program) == "('127.0.0.1', 9090)"
+
+
+async def test_a_command_is_kept_on_the_address_of_the_pod_and_sees_the_errors_of_the_kernel(machine):
+    container_id, ip, _ = await start_server(machine, "tcp", "0.0.0.0", "8080")
+    assert await run_python(machine, container_id, "print(create_server(('', 9090)).getsockname()[0])") == ip
+    assert "Address already in use" in await run_python(machine, container_id, "create_server(('', 8080))")
+
+
+@pytest.mark.parametrize("port", [0, 7070])
+@pytest.mark.parametrize("call", ["tcp", "udp", "sendto"])
+async def test_a_client_that_binds_its_socket_reaches_the_neighbour(machine, lan, call, port):
+    with enter_network(lan):
+        server = open_socket("tcp" if call == "tcp" else "udp")
+    program = f"""
+import select
+s, epoll, peer = socket(type=SOCK_STREAM if '{call}' == 'tcp' else SOCK_DGRAM), select.epoll(), ('{NEIGHBOUR}', 53)
+s.bind(('', {port})); epoll.register(s, select.EPOLLIN)
+s.sendto(b'?', peer) if '{call}' == 'sendto' else (s.connect(peer), s.send(b'?'))
+print(len(epoll.poll(9)), s.recv(99).decode()); epoll.unregister(s)"""
+
+    def answer():
+        if call != "tcp":
+            return server.sendto(b"hello", server.recvfrom(9)[1])
+        with server.accept()[0] as connection:
+            return connection.recv(9), connection.send(b"hello")
+
+    with server:
+        server.bind((NEIGHBOUR, 53))
+        if call == "tcp":
+            server.listen()
+        client = run_python(machine, await machine.start_pod(pod=BY_DEFAULT), program)
+        assert (await asyncio.gather(client, asyncio.to_thread(answer)))[0] == "1 hello"
+
+
+async def test_a_udp_server_that_sends_to_one_machine_does_not_serve_the_others(machine, lan):
+    await machine.start_pod()
+    program = SERVE.replace("print(", "server.sendto(b'?', ('192.0.2.9', 53)); print(")
+    container_id = await run_container(machine.kit, "/usr/bin/python3", "-c", program, "udp", "", "8080", name="server")
+    await wait_until(lambda: read_log(machine.kit, container_id, LogOptions()), description="the port")
+    assert fetch("udp", "127.0.0.1", 8080)
+    assert not reaches(lan, "udp", 8080)
+
+
+@pytest.mark.parametrize(
+    ("forbidden", "arguments"),
+    [
+        ("seccomp", ("tcp", "0.0.0.0", "8080")),
+        ("seccomp", ("udp", "::", "8080")),
+        ("pidfd_getfd", ("tcp", "0.0.0.0", "0")),
+        ("pidfd_getfd", ("tcp", "::", "8080", "only")),
+    ],
+)
+async def test_a_container_ends_if_its_server_cannot_be_kept(machine, forbidden, arguments):
+    forbid(machine, forbidden)
+    await machine.start_pod()
+    container_id = await run_container(machine.kit, "/usr/bin/python3", "-c", SERVE, *arguments, name="server")
+    assert "listen on $POD_IP" in (await wait_for_state(machine.kit, container_id, RunState.EXITED)).message
+
+
+@pytest.mark.parametrize("means", [UNMAPPED])
+async def test_root_without_the_right_to_trace_keeps_a_server_of_another_user_or_ends_it(machine):
+    machine.network.wrap_command = lambda config, folder, command: ["setpriv", "--bounding-set=-sys_ptrace", *command]
+    container_id = await machine.start_pod(user=1000)
+    ip = (await machine.kit.runtime.observe(UID)).sandbox.ip
+    program = "import ctypes; ctypes.CDLL(None).prctl(4, 0); print(create_server(('', 8080)).getsockname()[0])"
+    assert await run_python(machine, container_id, program) == ip
+    container_id = await run_container(machine.kit, name="root")
+    await run_python(machine, container_id, "import os; os.setuid(1000); create_server(('', 8080)).accept()")
+    assert "listen on $POD_IP" in (await wait_for_state(machine.kit, container_id, RunState.EXITED)).message
+
+
+async def test_a_watched_container_is_not_ended_for_its_clients_or_the_servers_of_others(machine):
+    forbid(machine, "seccomp")
+    container_id = await machine.start_pod()
+    program = f"""import os, time
+own, client = create_server((os.environ['POD_IP'], 8080)), socket(type=SOCK_DGRAM)
+client.sendto(b'?', ('{NEIGHBOUR}', 53)); time.sleep(0.3); print('alive')"""
+    with socket.create_server(("", 9090)):
+        assert await run_python(machine, container_id, program) == "alive"
