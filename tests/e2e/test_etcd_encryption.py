@@ -74,8 +74,8 @@ class Site(Members):
             with (self.folder / f"{name}.keys").open("a") as file:
                 print((self.folder / "first.keys").read_text().split()[0], file=file)
 
-    def encrypt_and_compact(self, *flags):
-        revision = re.search(r"etcdctl compact\D*(\d+)", self.manage("first", "store", "encrypt", *flags))[1]
+    def encrypt_and_compact(self):
+        revision = re.search(r"etcdctl compact\D*(\d+)", self.manage("first", "store", "encrypt"))[1]
         asyncio.run(call_etcd(self.url, "kv/compaction", {"revision": revision, "physical": True}))
         asyncio.run(call_etcd(self.url, "maintenance/defragment", {}))
 
@@ -164,7 +164,7 @@ def test_upgraded_members_encrypt_rotate_and_decrypt_under_writes(site, tmp_path
     assert "plaintext" not in site.manage("second", "status")
     assert all(site.read_names(name) >= site.written for name in NAMES)
 
-    site.encrypt_and_compact("--undo")
+    site.manage("first", "store", "encrypt", "--undo")
     for name in NAMES:
         site.kill(name)
         assert "actor crashed" not in (tmp_path / name / "daemon.log").read_text()
