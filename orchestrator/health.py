@@ -157,11 +157,6 @@ def format_cause(cause: BaseException | str, subject: str = "") -> str:
     return "".join(character if character.isprintable() else "?" for character in text)
 
 
-def describe_actor(path: str) -> str:
-    """What text for people calls the actor at ``path``. Metrics, JSON and faults use the path."""
-    return "HTTP server" if path == "door" else path
-
-
 def _find_reporter(system: System | None) -> tuple[System | None, str]:
     """The system that gets a report, and the path of the reporting actor, which is empty outside its actors."""
     cell = current.actor.get()

@@ -23,7 +23,7 @@ MAX_FRAMES = 60
 
 COMPONENT_BY_PATH: tuple[tuple[str, str], ...] = (
     ("orchestrator/bench/", "measuring client"),
-    ("orchestrator/apiserver/http/", "door"),
+    ("orchestrator/apiserver/http/", "http-server"),
     ("orchestrator/apiserver/writes/create.py", "apiserver: create"),
     ("orchestrator/apiserver/writes/template_cache.py", "apiserver: equal writes"),
     ("orchestrator/apiserver/writes/status.py", "apiserver: status"),

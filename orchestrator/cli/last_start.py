@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import re
 import shlex
 from pathlib import Path
 from typing import Any
@@ -58,7 +59,10 @@ def load_start_options(data_dir: Path) -> StartOptions:
         stored = json.loads((data_dir / FILE).read_bytes())
     except (OSError, ValueError):
         return {}
-    return {name: stored[name] for name in OPTIONS if name in stored} if isinstance(stored, dict) else {}
+    options = {name: stored[name] for name in OPTIONS if name in stored} if isinstance(stored, dict) else {}
+    if isinstance(options.get("place"), str):  # Releases up to 0.7.0 accepted "door" for the HTTP server.
+        options["place"] = re.sub(r"\bdoor=", "http-server=", options["place"])
+    return options
 
 
 def load_absolute_options(data_dir: Path) -> StartOptions:

@@ -9,7 +9,6 @@ from typing import Any, NamedTuple
 from orchestrator.cli.hints import adapt_quoted_commands
 from orchestrator.cluster.degradation import RENEWAL_PROBLEM, Degradation
 from orchestrator.daemon.progress import format_duration
-from orchestrator.health import describe_actor
 from orchestrator.terminal.table import format_number_table
 
 Object = dict[str, Any]
@@ -56,7 +55,7 @@ def render_status(status: Object, width: int, *, with_actors: bool = False, obje
 
 def name_actors_for_people(tree: Object) -> Object:
     """The tree with the names that text uses for the actors at its top level."""
-    children = [{**branch, "name": describe_actor(branch["name"])} for branch in tree.get("children") or ()]
+    children = tree.get("children") or []
     return {**tree, "children": children}
 
 

@@ -290,7 +290,7 @@ class ComponentFactory:
                 )
             case "port-mappings":
                 return self.network_builder.create_port_forwarder_factory()
-            case "door":
+            case "http-server":
                 return self._create_http_server_factory()
             case _ if part.startswith(KUBELET_PREFIX):
                 return self._create_kubelet_factory(part.removeprefix(KUBELET_PREFIX))

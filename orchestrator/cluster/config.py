@@ -528,7 +528,11 @@ def parse_apiserver_flags(value: dict[str, Any], folder: Path) -> dict[str, Any]
 def placement(value: Any) -> dict[str, str]:
     from orchestrator.cluster.placement import parse_placement, validate_placement
 
-    return parse_placement(value) if isinstance(value, str) else validate_placement(expect_type("place", value, dict))
+    if isinstance(value, str):
+        return parse_placement(value)
+    # The settings that releases up to 0.7.0 have stored, as in backups, call the HTTP server "door".
+    placed = expect_type("place", value, dict)
+    return validate_placement({"http-server" if part == "door" else part: placed[part] for part in placed})
 
 
 def document(config: ClusterConfig) -> dict[str, Any]:

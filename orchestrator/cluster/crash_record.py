@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from actors import Clock, Exit, System
 from actors.remoting.placement import SPAWNER
-from orchestrator.health import MAX_SUBJECTS, LastingFailure, describe_actor, format_cause
+from orchestrator.health import MAX_SUBJECTS, LastingFailure, format_cause
 
 LOOP_CRASHES = 3
 """An actor that crashes this often within ``LOOP_SECONDS`` keeps crashing."""
@@ -45,7 +45,7 @@ class CrashRecord:
             return []
         path, crashes = looping[0]
         others = f"; and {len(looping) - 1} more" if looping[1:] else ""
-        cause = format_cause(crashes.last_error, describe_actor(path)) + others
+        cause = format_cause(crashes.last_error, path) + others
         return [LastingFailure("crash-loop", "a component keeps crashing", cause, REMEDY)]
 
     def _record_crash(self, path: str, exit: Exit) -> None:

@@ -25,9 +25,7 @@ def format_controller_part(name: str) -> str:
 
 CONTROLLERS_BY_PART = {format_controller_part(entry.name): entry for entry in CONTROLLERS}
 CONTROLLER_PARTS = tuple(CONTROLLERS_BY_PART)
-PARTS = ("scheduler", *CONTROLLER_PARTS, "kubelets", "proxy", "dns", "ingress", "door")
-PART_SPELLINGS = {"door": "http-server"}
-"""The documented spelling in ``--place`` of each component whose actor has another name. Both are accepted."""
+PARTS = ("scheduler", *CONTROLLER_PARTS, "kubelets", "proxy", "dns", "ingress", "http-server")
 GROUPS = {"controllers": CONTROLLER_PARTS, "all": PARTS}
 """Names that each stand for a group of components in ``--place``."""
 ONE_PROCESS = "none"
@@ -71,18 +69,17 @@ def parse_placement(text: str) -> dict[str, str]:
 
 def validate_placement(placed: Mapping[str, str]) -> dict[str, str]:
     """The process of each component, with groups expanded. Raises ConfigError for an unknown component."""
-    parts_by_spelling = {PART_SPELLINGS.get(part, part): part for part in PARTS}
     process_by_part: dict[str, str] = {}
     for part in sorted(placed, key=lambda name: name not in GROUPS):  # a component's own entry overrides its group's
         process = placed[part]
-        if part not in (*PARTS, *parts_by_spelling, *GROUPS, API_SERVER):
-            names = ", ".join([*GROUPS, *parts_by_spelling, API_SERVER])
+        if part not in (*PARTS, *GROUPS, API_SERVER):
+            names = ", ".join([*GROUPS, *PARTS, API_SERVER])
             raise ConfigError("place", f"expected one of {names}, found {part!r}")
         if part == API_SERVER and process != EACH_PROCESS:
             raise ConfigError("place", f"expected {API_SERVER}={EACH_PROCESS}, found {process!r}")
         if process != "" and (not process.replace("-", "").isalnum() or process == "podium"):
             raise ConfigError("place", f"expected the name of a worker process for {part}, found {process!r}")
-        process_by_part.update(dict.fromkeys(GROUPS.get(part, (parts_by_spelling.get(part, part),)), process))
+        process_by_part.update(dict.fromkeys(GROUPS.get(part, (part,)), process))
     if len(list_workers(process_by_part)) > MAX_WORKERS:
         raise ConfigError("place", f"expected at most {MAX_WORKERS} worker processes")
     return process_by_part

@@ -249,9 +249,9 @@ class ClusterRuntime:
 
     async def _start_http_server(self, *, placed: bool) -> None:
         """Start the HTTPS server if ``placed`` matches whether it is configured to run in a worker process."""
-        if self.config.listen is not None and placed is bool(self.config.place.get("door")):
+        if self.config.listen is not None and placed is bool(self.config.place.get("http-server")):
             self._before_listen()
-            await self.system.spawn(branches.build_placed_spec(self.components, "door", "door"))
+            await self.system.spawn(branches.build_placed_spec(self.components, "http-server", "http-server"))
 
     async def _try_default_storage_class(self) -> None:
         try:

@@ -186,7 +186,7 @@ def _raise_file_limit() -> None:
 def _choose_cluster_class(config: ClusterConfig) -> type[ClusterRuntime]:
     """The cluster class, with or without fault injection. Raises StartError."""
     is_replica = bool(config.member) and not config.store
-    supports_faults = not config.place.get("door") and not is_replica
+    supports_faults = not config.place.get("http-server") and not is_replica
     if config.faults and not supports_faults:
         raise StartError("the setting faults cannot be combined with members, or with a placed http-server")
     if config.delays and (config.faults is False or config.place or is_replica):

@@ -151,7 +151,7 @@ class ApiServerHarness(Harness):
             await system.stop_actor(api)
 
     @asynccontextmanager
-    async def serve_http(self, config: ServerConfig, name: str = "door", **options: Any) -> AsyncIterator[int]:
+    async def serve_http(self, config: ServerConfig, name: str = "http-server", **options: Any) -> AsyncIterator[int]:
         """Serve the API over plain HTTP on the loopback address, and yield the port. ``options`` go to the server."""
         server = self.http_server = HttpServer(self.api, config, **{"local_reads": self.local_reads, **options})
         actor = await self.system.spawn(lambda: server, name=name)

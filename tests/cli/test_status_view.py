@@ -41,12 +41,6 @@ def test_each_component_has_one_line_with_its_stats() -> None:
     assert lines[4] == "nodes          ●  3 of 3 ready"
 
 
-def test_the_actor_door_is_called_the_http_server_but_a_node_keeps_that_name() -> None:
-    lines = render_status(status(actor("door", restarts=1), actor("nodes", actor("door"))), 120)
-    assert lines[1] == "HTTP server    ◐  0 waiting · HTTP server restarted 1 time"
-    assert [line.split("─ ")[1].split("  ")[0] for line in lines if "─ " in line] == ["HTTP server", "nodes", "door"]
-
-
 def test_a_restart_is_never_silent() -> None:
     cronjob = actor("cronjob", restarts=2, lastRestartReason='invalid time zone "Mars/Base"\nin cronjob/backup')
     lines = render_status(status(actor("controllers", cronjob, actor("job"))), 140)

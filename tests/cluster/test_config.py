@@ -140,7 +140,7 @@ def test_another_process_gets_every_setting() -> None:
         "behaviours": [{"image": "a"}],
         "serviceCIDR": "10.80.0.0/16", "podCIDR": "10.81.0.0/16", "loadBalancerAddresses": "192.0.2.7",
         "clusterDomain": "example", "member": 1, "members": {1: "tcp://127.0.0.1:1"}, "encryptionKeys": "/keys",
-        "place": {"door": "edge"}, "apiserver": {"anonymous-auth": False}, "kubeletPorts": False,
+        "place": {"http-server": "edge"}, "apiserver": {"anonymous-auth": False}, "kubeletPorts": False,
         "exposeHostPorts": False, "tlsSAN": ["a"],
         "faults": True, "kubelet": {"nodes": {"a": {"staticPodPath": "pods"}}},
         "clusterCIDR": "10.81.0.0/16", "nodeIP": "192.0.2.9",

@@ -13,6 +13,7 @@ import pytest
 
 from actors.remoting.limits import limits_silence_of_workers
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.cli.last_start import load_start_options
 from orchestrator.client.kinds import DEPLOYMENTS
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
@@ -195,3 +196,11 @@ def test_the_settings_of_a_cluster_travel_to_its_workers() -> None:
     )
     assert ClusterConfig(**settings(document(config))) == config
     assert ClusterConfig(**settings(document(ClusterConfig()))) == ClusterConfig()
+
+
+def test_the_earlier_name_of_the_http_server_loads_only_from_stored_options_and_settings(tmp_path):
+    (tmp_path / "options.json").write_text('{"place": "all=rest,door=edge"}')
+    assert parse_placement(load_start_options(tmp_path)["place"])["http-server"] == "edge"
+    assert ClusterConfig(place={"door": "edge"}).place == {"http-server": "edge"}
+    with pytest.raises(ConfigError, match=r"http-server.*found 'door'"):
+        parse_placement("door=edge")

@@ -37,7 +37,9 @@ async def _run_api_server(
         api = await system.spawn(
             lambda: ApiServer(store, config, tokens=pki.tokens, client_ca=pki.ca_certificate), name="apiserver"
         )
-        await system.spawn(lambda: HttpServer(api, config, host="127.0.0.1", port=port, tls=pki.tls), name="door")
+        await system.spawn(
+            lambda: HttpServer(api, config, host="127.0.0.1", port=port, tls=pki.tls), name="http-server"
+        )
         ready.set()
         await stop.wait()
 

@@ -7,6 +7,7 @@ import hashlib
 from collections.abc import Mapping
 from pathlib import Path
 
+from orchestrator.api.files.syntax import FileSyntaxError, decode_text
 from orchestrator.apiserver.authentication.authenticator import AUTHENTICATED
 from orchestrator.client.protocol import Identity
 
@@ -24,10 +25,10 @@ class StaticTokenReader:
 def load_static_tokens(path: Path) -> StaticTokenReader:
     """Read a CSV file with the columns token, user name, UID and, optionally, groups. Raises ``ValueError``."""
     try:
-        rows = list(csv.reader(path.read_text(encoding="utf-8").splitlines(), strict=True))
+        rows = list(csv.reader(decode_text(path.read_bytes()).splitlines(), strict=True))
     except OSError as error:
         raise ValueError(f"cannot read {path}: {error.strerror}") from error
-    except (csv.Error, UnicodeDecodeError) as error:
+    except (csv.Error, FileSyntaxError) as error:
         raise ValueError(f"{path} is not a CSV file: {error}") from error
     identities = {}
     for number, row in enumerate(rows, 1):

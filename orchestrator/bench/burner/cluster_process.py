@@ -87,7 +87,7 @@ async def serve_benchmark(settings: dict[str, Any], requests: TextIO) -> None:
             if request["question"] == "credentials":
                 assert cluster.pki is not None
                 clients = issue_credentials(cluster.pki, request["operators"])
-            counts = await cluster.system.ref("door").ask(CountRequests(clients), REPLY_SECONDS)
+            counts = await cluster.system.ref("http-server").ask(CountRequests(clients), REPLY_SECONDS)
             print(json.dumps({"counts": msgspec.to_builtins(counts)}), flush=True)
 
 

@@ -15,7 +15,7 @@ from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.backup.folder import Folder, StoredArchive
 from orchestrator.cluster.backup_policy import S3_SCHEME
 from orchestrator.extras import format_install_command
-from orchestrator.private_files import create_private_directory, open_private_file
+from orchestrator.private_files import create_private_directory, replace_file
 
 SUFFIXES = (".tar.gz", ".tar.gz.age")
 ROTATED = "rotated"
@@ -51,17 +51,8 @@ class LocalFolder:
         self._create_directory(data_dir)
         # The name is the same for each backup of a cluster, so the next backup removes what a crash left.
         draft = self._path / f".podium-{compute_source_id(data_dir)}.part"
-        draft.unlink(missing_ok=True)
-        try:
-            with open(draft, "xb", opener=open_private_file) as file:
-                yield file
-                file.flush()
-                os.fsync(file.fileno())
-            draft.replace(target)
-            with suppress(PermissionError):  # The user may be allowed to add files, but not to read the directory.
-                sync_directory(self._path)
-        finally:
-            draft.unlink(missing_ok=True)
+        with replace_file(target, draft=draft) as file:
+            yield file
 
     def _create_directory(self, data_dir: Path) -> None:
         """A folder that root creates in a data directory belongs to that directory's owner, who also makes backups."""

@@ -7,10 +7,10 @@ import os
 import shlex
 import shutil
 import sys
-import tempfile
 from pathlib import Path
 
 from orchestrator.cli.errors import CommandError
+from orchestrator.private_files import replace_file
 
 HEADER = b"#!/bin/sh\n# Written by `podium kind install`. This is Podium, not kind.\n"
 
@@ -29,11 +29,9 @@ def write_launcher(path: Path) -> None:
     """Replace ``path``. If it is a link, the link's target stays unchanged."""
     path.parent.mkdir(parents=True, exist_ok=True)
     command = shlex.join([sys.executable, "-P", "-m", "orchestrator.cli.main", "kind"])
-    with tempfile.TemporaryDirectory(prefix=".podium-", dir=path.parent) as folder:
-        draft = Path(folder, path.name)
-        draft.write_bytes(HEADER + os.fsencode(f'exec {command} "$@"\n'))
-        draft.chmod(0o755)
-        draft.replace(path)
+    with replace_file(path, draft=path.with_name(f".podium-{os.getpid()}.part"), sync=False) as file:
+        file.write(HEADER + os.fsencode(f'exec {command} "$@"\n'))
+        os.fchmod(file.fileno(), 0o755)
 
 
 def _is_launcher(path: Path) -> bool:

@@ -12,6 +12,7 @@ import tempfile
 from pathlib import Path
 from urllib.parse import quote
 
+from orchestrator.apimachinery.architectures import name_architecture
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.kind import ownership
 from orchestrator.cli.kind.delegation import run_podium
@@ -22,7 +23,6 @@ from orchestrator.version import __version__
 
 KIND_VERSION = "0.32.0"
 """The release of kind whose commands these are. Scripts compare it with the oldest release that they accept."""
-ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 def report(text: str) -> None:
@@ -30,7 +30,7 @@ def report(text: str) -> None:
 
 
 def print_version(options: argparse.Namespace) -> None:
-    machine = f"{sys.platform}/{ARCHITECTURES.get(platform.machine(), platform.machine())}"
+    machine = f"{sys.platform}/{name_architecture(platform.machine())}"
     if options.version:
         print(f"kind version {KIND_VERSION}")
         report(f"This is Podium {__version__}, which takes the commands of kind.")

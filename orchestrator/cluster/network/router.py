@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from actors.delays import iterate_delays
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime.docker.network.sandbox_routes import RouteChange, RunningSandbox, SandboxRoutes
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -46,15 +47,14 @@ class RouterSetup:
         self._lifeline: socket.socket | None = None
 
     async def prepare_container(self, docker: aiodocker.Docker) -> None:
-        delay = FIRST_RETRY_SECONDS
+        delays = iterate_delays(FIRST_RETRY_SECONDS, LAST_RETRY_SECONDS)
         while True:
             await self._client.sockets.wait_running()
             try:
                 await self._prepare_once(docker)
             except (OSError, RuntimeFailure) as error:
                 ROUTER_SETUP.report_failure(error)
-                await asyncio.sleep(delay)
-                delay = min(2 * delay, LAST_RETRY_SECONDS)
+                await asyncio.sleep(next(delays))
             else:
                 ROUTER_SETUP.report_success()
                 return

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from multidict import CIMultiDict
 
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.encoded import Object
 
 DEFAULT_PORTS = {"http": 80, "https": 443}
@@ -28,7 +29,7 @@ def build_redirect(
         new_scheme = config.get("scheme") or scheme
         new_port = config.get("port") or (DEFAULT_PORTS[new_scheme] if config.get("scheme") else port)
         name = config.get("hostname") or host
-        name = f"[{name}]" if ":" in name else name
+        name = format_url_host(name)
         authority = name if DEFAULT_PORTS.get(new_scheme) == new_port else f"{name}:{new_port}"
         path = _apply_path_modifier(target, config.get("path"), prefix)
         return Redirect(config.get("statusCode") or 302, f"{new_scheme}://{authority}{path}")

@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from typing import Protocol
 
+from actors.delays import iterate_delays
 from orchestrator.http.limits.listener import Listener, bind_sockets
 from orchestrator.http.proxying import RequestHandler
 from orchestrator.http.server import DualProtocolServer
@@ -71,13 +72,12 @@ class IngressListener:
                 listeners.append(await self._listen_at_entrance(entrance, self.https, self._tls))
 
     async def _listen_at_entrance(self, entrance: PodEntrance, port: int, tls: ssl.SSLContext | None) -> Listener:
-        delay = FIRST_RETRY_SECONDS
+        delays = iterate_delays(FIRST_RETRY_SECONDS, LAST_RETRY_SECONDS)
         while True:
             with suppress(OSError):  # The keeper of the network container reports why it does not answer.
                 if (bound := await entrance.bind(port)) is not None:
                     return self._server.listen([bound], tls)
-            await asyncio.sleep(delay)
-            delay = min(2 * delay, LAST_RETRY_SECONDS)
+            await asyncio.sleep(next(delays))
 
     async def _listen_on_first_free(self, ports: Sequence[int], tls: ssl.SSLContext | None) -> int:
         for port in ports:

@@ -29,7 +29,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from orchestrator.apimachinery.addresses import MASQUERADE_MARK
+from orchestrator.apimachinery.addresses import MASQUERADE_MARK, format_url_host
 from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.network.proxy.nftables.ruleset import NftLookup, Ruleset
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
@@ -245,7 +245,7 @@ def _build_endpoint_rules(service_port: ServicePort, endpoint: Endpoint) -> Iter
     if service_port.affinity_seconds:
         yield f"update @{_affinity_set_name(service_port, endpoint)} {{ {keyword} saddr }}"
     address = endpoint.address
-    target = f"{f'[{address}]' if ':' in address else address}:{endpoint.port}"
+    target = f"{format_url_host(address)}:{endpoint.port}"
     yield f"{keyword} saddr {address} {SET_MARK}"
     yield f"meta l4proto {protocol} dnat {keyword} to {target}"
 

@@ -44,7 +44,7 @@ async def start_audited_server(folder: Path, *, authorize: bool = False) -> Asyn
     config = ServerConfig(authorize=authorize, audit=audit)
     async with start_api_server(config) as api:
         server = HttpServer(api.api, config)
-        actor = await api.system.spawn(partial(lambda: server), name="door")
+        actor = await api.system.spawn(partial(lambda: server), name="http-server")
         async with aiohttp.ClientSession(f"http://127.0.0.1:{server.port}") as session:
             yield AuditedServer(api, session)
         await api.system.stop_actor(actor)

@@ -19,6 +19,12 @@ async def test_a_row_has_a_token_a_user_a_uid_and_groups(tmp_path):
     assert await reader.authenticate("") is None
 
 
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+async def test_a_byte_order_mark_is_no_part_of_the_first_token(tmp_path, encoding):
+    (tmp_path / "tokens.csv").write_text("first,ann,1\r\n", encoding=encoding)
+    assert (await load_static_tokens(tmp_path / "tokens.csv").authenticate("first")).user == "ann"
+
+
 def test_a_short_row_is_refused_without_quoting_its_token(tmp_path):
     (tmp_path / "tokens.csv").write_text("hunter2,jane\n")
     with pytest.raises(ValueError, match="line 1: expected a token, a user name and a UID") as error:

@@ -52,7 +52,7 @@ LEVELS = "prioritylevelconfigurations"
 @pytest.mark.parametrize("path", ["/version", "/api/v1/namespaces", "/api/v1/pods?watch=true&timeoutSeconds=1"])
 async def test_a_response_names_schema_and_level(api: ApiServerHarness, path: str) -> None:
     server = HttpServer(api.api, ServerConfig(authorize=False))
-    actor = await api.system.spawn(partial(lambda: server), name="door")
+    actor = await api.system.spawn(partial(lambda: server), name="http-server")
     uids = await create_schema_and_level(api, "jane", 10)
     async with aiohttp.ClientSession(f"http://127.0.0.1:{server.port}") as session:
         async with session.get(path, headers={"Impersonate-User": "jane"}) as response:
@@ -71,7 +71,7 @@ async def test_a_response_names_schema_and_level(api: ApiServerHarness, path: st
 async def test_a_scrape_logs_no_warning(api, monkeypatch):
     monkeypatch.setattr("actors.log._warned", set())
     server = HttpServer(api.api, ServerConfig(authorize=False))
-    actor = await api.system.spawn(partial(lambda: server), name="door")
+    actor = await api.system.spawn(partial(lambda: server), name="http-server")
     with capture_logs() as entries:
         async with aiohttp.ClientSession() as session, session.get(f"http://127.0.0.1:{server.port}/metrics") as reply:
             assert "apiserver_flowcontrol_" in await reply.text()
@@ -81,7 +81,7 @@ async def test_a_scrape_logs_no_warning(api, monkeypatch):
 
 async def test_metrics_count_requests_by_schema_level_and_reason(api: ApiServerHarness) -> None:
     server = HttpServer(api.api, ServerConfig(authorize=False))
-    actor = await api.system.spawn(partial(lambda: server), name="door")
+    actor = await api.system.spawn(partial(lambda: server), name="http-server")
     await create_schema_and_level(api, "jane", 0)
     await create_schema_and_level(api, "joe", 10)
     await api.patch("flowschemas", "joe", {"spec": {"priorityLevelConfiguration": {"name": "workload-low"}}})

@@ -197,7 +197,7 @@ async def test_a_stopping_server_ends_watches_and_finishes_requests():
     async with start_secured_server() as server:
         token, caller = await server.create_user("a", "cluster-admin"), Caller(server)
         write, watch = caller.open(token, CONFIG_MAPS, "POST"), await caller.request(token, WATCH)
-        stopping = asyncio.create_task(server.api.system.stop_actor(server.api.system.ref("door")))
+        stopping = asyncio.create_task(server.api.system.stop_actor(server.api.system.ref("http-server")))
         await caller.wait(lambda: watch.ended and caller.must_leave)
         caller.frames.send_data(write.number, json.dumps(config_map("last")).encode(), end_stream=True)
         await caller.wait(lambda: write.ended)

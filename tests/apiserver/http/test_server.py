@@ -101,7 +101,7 @@ async def test_a_watch_ends_in_order_when_the_http_server_stops() -> None:
     async with start_http_server() as (session, api), session.get("/api/v1/namespaces?watch=true") as response:
         await response.content.readline()
         async with asyncio.timeout(STOP_SECONDS):
-            await api.system.stop_actor(api.system.ref("door"))
+            await api.system.stop_actor(api.system.ref("http-server"))
             rest = (await response.content.read()).splitlines()
         assert {json.loads(line)["type"] for line in rest} == {"ADDED"}
 
@@ -208,7 +208,7 @@ async def test_a_watch_with_initial_events_is_one_gzip_member_and_delivers_each_
                 if line_count == 2:
                     assert len(compressed) < 5000
                     await fetch(session, path, "POST", json=config_map("later", text="b" * 100_000))
-            await api.system.stop_actor(api.system.ref("door"))
+            await api.system.stop_actor(api.system.ref("http-server"))
             lines = gzip.decompress(compressed + await response.content.read()).splitlines()
     assert [json.loads(line)["type"] for line in lines[:3]] == ["ADDED", "BOOKMARK", "ADDED"]
 

@@ -9,6 +9,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from orchestrator.api.features.gates import parse_version
+from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cli.kind import kubeadm
 from orchestrator.cli.kind.kubeadm import Document
 from orchestrator.cli.kind.plan import ClusterPlan, NodePlan
@@ -111,7 +112,7 @@ def _set_metrics_address(plan: NodeSetup, component: str, address: Any, port: An
     """``address`` may include a port. As with kubeadm, the default is the node's loopback address."""
     text, port = str(address or "127.0.0.1"), port or USUAL_PORTS[component]
     with suppress(ValueError):
-        text = f"[{text}]:{port}" if ip_address(text).version == 6 else f"{text}:{port}"
+        text = f"{format_url_host(str(ip_address(text)))}:{port}"
     plan.settings.setdefault("metricsAddresses", {})[component] = f"0.0.0.0{text}" if text.startswith(":") else text
 
 

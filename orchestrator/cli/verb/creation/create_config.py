@@ -67,12 +67,12 @@ def collect_data_entries(options: argparse.Namespace) -> dict[str, bytes]:
 
 def read_env_file(path: Path) -> Iterator[tuple[str, str]]:
     """Reads an environment file as kubectl does: a name without ``=`` gets its value from this process."""
+    from orchestrator.api.files.syntax import FileSyntaxError, decode_text  # It imports the YAML parser.
+
     try:
-        text = read_file(path).decode("utf-8-sig")
-    except UnicodeDecodeError as error:
-        raise CommandError(
-            f"{path} is not UTF-8 text: byte {error.start + 1} is {error.object[error.start]:#x}"
-        ) from error
+        text = decode_text(read_file(path))
+    except FileSyntaxError as error:
+        raise CommandError(f"{path}: {error}") from error
     for number, line in enumerate(text.split("\n"), 1):
         key, equals, value = line.removesuffix("\r").lstrip().partition("=")
         if key and not key.startswith("#"):

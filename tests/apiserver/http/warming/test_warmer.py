@@ -61,7 +61,7 @@ def spy(monkeypatch):
 
 
 @asynccontextmanager
-async def serve(api, name="door", *, encodes_ahead=True):
+async def serve(api, name="http-server", *, encodes_ahead=True):
     async with (
         api.serve_http(ServerConfig(authorize=False), name, encodes_ahead=encodes_ahead) as port,
         aiohttp.ClientSession(f"http://127.0.0.1:{port}") as session,
@@ -290,7 +290,7 @@ class WarmingRuntime(ClusterRuntime):
         return self.server
 
 
-@pytest.mark.parametrize("path", ["server/store", "server/apiserver", "door"])
+@pytest.mark.parametrize("path", ["server/store", "server/apiserver", "http-server"])
 async def test_changes_are_followed_after_an_actor_was_killed(spy, path):
     config = ClusterConfig(nodes=0, runtime="simulated", listen=("127.0.0.1", find_free_port()))
     async with WarmingRuntime(config, pki=prepare_pki(config)) as cluster:

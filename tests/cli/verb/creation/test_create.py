@@ -90,7 +90,7 @@ def test_an_environment_file_is_read_as_people_save_it(tmp_path: Path, monkeypat
     data = generate_object("cm", "c", f"--from-env-file={tmp_path / 'env'}")["data"]
     assert data == {"A": "1", "B": " two words ", "C": '"q"', "EMPTY": "", "FROM_HERE": "yes"}
     (tmp_path / "env").write_bytes("A=ü".encode("latin-1"))
-    with pytest.raises(CommandError, match="env is not UTF-8 text: byte 3 is 0xfc"):
+    with pytest.raises(CommandError, match="env: line 1 is not encoded in UTF-8; save the file as UTF-8"):
         generate_object("cm", "c", f"--from-env-file={tmp_path / 'env'}")
 
 

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
 from actors import Actor
+from actors.delays import compute_delay
 from actors.log import Log
 from actors.patterns.tasks import RequestTasks
 from orchestrator.health import BackgroundWork
@@ -153,9 +154,8 @@ class NetworkContainer:
             log.warning("Services and DNS do not answer until the network container runs again", reason=reason)
             RUNNING.report_failure(reason)
             self._setup.handle_exit(reason)
-            delay = (
-                FIRST_DELAY_SECONDS if now() - start_time > LAST_DELAY_SECONDS else min(2 * delay, LAST_DELAY_SECONDS)
-            )
+            has_lasted = now() - start_time > LAST_DELAY_SECONDS
+            delay = FIRST_DELAY_SECONDS if has_lasted else compute_delay(delay, LAST_DELAY_SECONDS, 1)
             await asyncio.sleep(delay)
 
     async def _run_until_exit(self, docker: aiodocker.Docker) -> str:

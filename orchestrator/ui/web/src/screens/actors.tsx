@@ -94,17 +94,16 @@ function Branch({ node, depth }: { node: ActorNode; depth: number }) {
   for (const child of node.children) if (depth === 0 || !isIdle(child)) activeNames.add(child.name);
   const active = node.children.filter((child) => activeNames.has(child.name));
   const shown = all ? node.children : (active.length ? active : node.children).slice(0, SHOWN);
-  const name = depth === 1 && node.name === "door" ? "HTTP server" : node.name;
   return (
     <>
       <tr>
         <td style={{ paddingLeft: `${depth * 1.2 + 0.5}rem` }}>
           {node.children.length ? (
             <button type="button" class="fold" aria-expanded={open} onClick={() => setOpen(!open)}>
-              {open ? "▾" : "▸"} {name}
+              {open ? "▾" : "▸"} {node.name}
             </button>
           ) : (
-            <span class="leaf">{name}</span>
+            <span class="leaf">{node.name}</span>
           )}{" "}
           <span class="quiet">{node.kind}</span> {node.state !== "running" && <span class="badge busy">{node.state}</span>}
         </td>

@@ -1,4 +1,4 @@
-import{E as e,L as t,M as n,O as r,P as i,R as a,_ as o,d as s,g as c,k as l,s as u,v as d}from"./index-BA-wm36P.js";import{Text as f,i as p,n as m,r as h}from"./editor-D2dF4ieM.js";var g={Deployment:`apiVersion: apps/v1
+import{E as e,L as t,M as n,O as r,P as i,R as a,_ as o,d as s,g as c,k as l,s as u,v as d}from"./index-qIv8s912.js";import{Text as f,i as p,n as m,r as h}from"./editor-Cru9o2Ku.js";var g={Deployment:`apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: hello
