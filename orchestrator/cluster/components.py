@@ -59,6 +59,7 @@ from orchestrator.kubelet.node.objects import KUBELET_PORT
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Sandbox
+from orchestrator.kubelet.static.manifests import is_static_uid
 from orchestrator.pki.inspection import CertificateSpec
 from orchestrator.pki.keyring import CLUSTER_CA, create_entry
 from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
@@ -312,8 +313,9 @@ class ComponentFactory:
         """Wait until the NetworkPolicy rules cover a pod, or raise ``RuntimeFailure``."""
         if pod.spec.host_network:
             return
-        meta, addresses = pod.metadata, sandbox.addresses
-        message = IsolatePod(meta.namespace, meta.name, meta.labels or {}, addresses, pod.uid, sandbox.hardware_address)
+        meta, hardware, is_static = pod.metadata, sandbox.hardware_address, is_static_uid(pod.uid)
+        labels = meta.labels or {}
+        message = IsolatePod(meta.namespace, meta.name, labels, sandbox.addresses, pod.uid, hardware, is_static)
         enforcer: Ref[IsolatePod] = self.system.ref("network/policies", self._home)
         try:
             error = await enforcer.ask(message, ISOLATE_SECONDS)

@@ -91,6 +91,11 @@ def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Pa
     agent["spec"]["terminationGracePeriodSeconds"] = 1
     (manifests / "agent.json").write_text(json.dumps(agent))
     (tmp_path / "log").touch()
+    isolated = workloads.pod("isolated", workloads.shell("process", "exec sleep 1000"))
+    isolated["metadata"]["namespace"] = "kube-public"
+    (manifests / "isolated.json").write_text(json.dumps(isolated))
+    policy = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "deny"}}
+    (tmp_path / "policy.json").write_text(json.dumps(policy | {"spec": {"podSelector": {}}}))
     with create_machines(2) as (server, other):
 
         def podium(*arguments: str) -> str:
@@ -100,6 +105,7 @@ def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Pa
         join = ("-d", "--data-dir", str(node_dir), "--config")
         try:
             server.podium(*up)
+            podium("apply", "-n", "kube-public", "-f", str(tmp_path / "policy.json"))
             command = podium("token", "create").split()[1:]
             other.podium(*command, "--runtime", "process", "--node-name", "other", *join, str(tmp_path / "first.yaml"))
             wait_for_output(lambda: podium("get", "nodes", "-l", "rack=b", "-o", "jsonpath={..taints}"), '"far"')
@@ -107,7 +113,9 @@ def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Pa
             stop_daemon(server, server_dir)
             other.podium("join", *join, str(tmp_path / "second.yaml"))
             wait_for_output((tmp_path / "log").read_text, "began")
+            wait_for_output((node_dir / "daemon.log").read_text, 'container cannot start" pod=kube-public/isolated')
             server.podium(*up)
+            wait_for_output(lambda: podium("get", "pod", "-n", "kube-public", "isolated-other"), "1/1", seconds=40)
             wait_for_output(lambda: podium("get", "pod", "agent-other"), "1/1", seconds=40)
             assert podium("exec", "agent-other", "--", "echo", "here") == "here\n"
             assert (tmp_path / "log").read_text() == "began\n"

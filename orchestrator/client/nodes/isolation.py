@@ -17,3 +17,4 @@ class IsolatePod(Ask[str | None], wire_name="orchestrator.client.isolation.Isola
     addresses: tuple[str, ...]
     uid: str = ""
     hardware_address: str = ""
+    is_static: bool = False

@@ -200,7 +200,8 @@ class NetworkBuilder:
         from orchestrator.network.proxy.policy.announcements import Announcements
         from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 
-        return partial(NetworkPolicyEnforcer, informers, self._name_machine(recorder), filter_, Announcements(), router)
+        recorder, data_dir = self._name_machine(recorder), self._config.data_dir
+        return partial(NetworkPolicyEnforcer, informers, recorder, filter_, Announcements(), router, data_dir)
 
     def _name_machine(self, recorder: EventRecorder) -> EventRecorder:
         """Each machine has a proxy and an enforcer, whose Events name the machine's first node."""

@@ -8,6 +8,7 @@
 | ``rules`` | pure: the rules of one policy, and of one address |
 | ``compiler`` | pure: which of these rules a change of policies, pods and namespaces affects |
 | ``waiting`` | pure: which starting pods must wait while the kernel lacks the current rules |
+| ``record`` | the namespaces that have policies, for static pods that start without an API server |
 | ``filter`` | loads the rule set into the kernel |
 | ``enforcer`` | the actor that watches them and keeps the kernel's rules up to date |
 

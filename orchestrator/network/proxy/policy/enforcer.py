@@ -7,9 +7,12 @@ from __future__ import annotations
 
 from collections import ChainMap
 from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, assert_never
 
-from actors import Actor, Tell
+from actors import Actor, AskTimeout, Tell
+from actors.log import Log
 from orchestrator.client.boundary import ObjectBoundary
 from orchestrator.client.cache import Cache
 from orchestrator.client.informers import Informers
@@ -26,6 +29,7 @@ from orchestrator.network.partial_update import PartialUpdater, UpdateTarget
 from orchestrator.network.proxy.errors import CannotEnforceError, RulesError
 from orchestrator.network.proxy.policy.announcements import Announcements
 from orchestrator.network.proxy.policy.pod import PolicyPod
+from orchestrator.network.proxy.policy.record import read_policy_namespaces, write_policy_namespaces
 
 if TYPE_CHECKING:
     from orchestrator.network.proxy.nftables.ruleset import Ruleset
@@ -43,6 +47,8 @@ STARTING_SECONDS = 300.0
 """How long a starting pod is remembered before it appears in the pod cache, whose watch may have stalled."""
 UNWATCHED_STARTING_SECONDS = 5.0
 """The same without a policy. The enforcer then ignores pods, so a missing pod has probably been deleted."""
+LIST_SECONDS = 5.0
+"""How long a starting pod waits for the list of policies. Later pods do not wait again until that list has come."""
 MAX_LOOP_POLICY_BYTES = 32 * 1024
 """Policies of a larger total size are compiled in a thread, because the whole cluster shares the event loop."""
 CHANGED = ("changed",)
@@ -54,6 +60,8 @@ POLICY_RULES = BackgroundWork(
     "NetworkPolicies are not enforced for all pods",
     "check that `nft list ruleset` works, and that the kernel has the modules of nftables and br_netfilter",
 )
+
+log = Log(name="orchestrator.network")
 
 
 class PacketFilter(Protocol):
@@ -99,8 +107,10 @@ class NetworkPolicyEnforcer(Actor):
         filter_: PacketFilter,
         announcements: Announcements | None = None,
         router: RouterPodFilter | None = None,
+        data_dir: Path | None = None,
     ) -> None:
         """``announcements`` outlives a restart of the actor. ``router`` is the filter if the rules are in a router."""
+        self._data_dir = data_dir
         self._router = router
         self._informers = informers
         self._recorder = recorder
@@ -115,6 +125,7 @@ class NetworkPolicyEnforcer(Actor):
         self._sync_scheduled = self._retry_scheduled = False
         """Whether a ``SyncRules`` or ``RetryRules`` is on its way."""
         self._announcements = announcements or Announcements()
+        self._is_list_overdue = False
         self._is_unsupported = False
         """Whether the kernel has refused a sample at the start, and has accepted no rules since."""
         self._reported: dict[str, tuple[str, float]] = {}
@@ -186,12 +197,20 @@ class NetworkPolicyEnforcer(Actor):
         return None if view is None else build_involved_object(kind, view)
 
     async def _isolate_starting_pod(self, message: IsolatePod) -> str | None:
-        has_policies, now = bool(await self._informers.synced(NETWORKPOLICIES)), self.context.clock.monotonic()
+        if not self._is_list_overdue:
+            with suppress(AskTimeout):
+                await self._informers.synced(NETWORKPOLICIES, timeout_seconds=LIST_SECONDS)
+        self._is_list_overdue = not self._policies.synced
+        has_policies, now = bool(self._policies), self.context.clock.monotonic()
         expires_at = now + (STARTING_SECONDS if has_policies else UNWATCHED_STARTING_SECONDS)
         for key in self._announcements.add(message, expires_at):
             self._changes.add_key(POD_PREFIX + key)
         if self._router is not None:
             self._router.expect_pod(message.addresses[0], message.hardware_address)
+        if self._is_list_overdue:
+            recorded = read_policy_namespaces(self._data_dir) if self._data_dir else ()
+            may_start = message.is_static and message.namespace not in recorded
+            return None if may_start else "the API server has not listed them"
         if not has_policies:
             return None
         return self._explain_wait(f"{POD_PREFIX}{message.namespace}/{message.name}", await self._sync_rules())
@@ -217,6 +236,8 @@ class NetworkPolicyEnforcer(Actor):
         """Returns the error if the kernel refuses the rules."""
         await self._informers.synced(NETWORKPOLICIES)
         changed = await self._read_changes()
+        if changed is None or not all(key.startswith(POD_PREFIX) for key in changed):
+            self._record_namespaces()
         self._boundary.retain(
             {key for key in self._boundary.suspended if self._policy_parts and self._describe_object(key)}
         )
@@ -234,6 +255,13 @@ class NetworkPolicyEnforcer(Actor):
         if self._policy_parts and self._announcements.uncached:
             self._schedule_retry()
         return None
+
+    def _record_namespaces(self) -> None:
+        try:
+            if self._data_dir is not None:
+                write_policy_namespaces(self._data_dir, {part.namespace for part in self._policy_parts.values()})
+        except OSError as error:
+            log.warning("the namespaces with NetworkPolicies are not recorded", reason=str(error))
 
     def _schedule_retry(self) -> None:
         if not self._retry_scheduled:
