@@ -137,6 +137,15 @@ async def test_a_server_that_cannot_be_moved_admits_only_this_machine(machine, l
     assert not reaches(lan, arguments[0], port)
 
 
+async def test_a_server_that_falls_back_from_a_taken_port_to_any_port_admits_only_this_machine(machine, lan):
+    _, ip, _ = await start_server(machine, "tcp", "0.0.0.0", "8080")
+    program = SERVE.replace("if options:", "try: server.bind(('', 8080))\nexcept OSError: pass\nif options:")
+    container_id = await run_container(machine.kit, "/usr/bin/python3", "-c", program, "tcp", "", "0", name="second")
+    port = int(await wait_until(lambda: read_log(machine.kit, container_id, LogOptions()), description="the port"))
+    assert fetch("tcp", ip, port) == ip
+    assert not reaches(lan, "tcp", port)
+
+
 async def test_an_ipv6_only_server_runs_beside_its_ipv4_twin_in_two_pods(machine):
     twin = "s = create_server(('', 8080)); print(create_connection(('::1', 8080)).recv(99).decode())"
     for uid in (UID, OTHER_UID):

@@ -75,6 +75,7 @@ class PodPorts:
 
     def bind(self, sock: CallerSocket, address: Address) -> int | None:
         """Raises ``NotKept``."""
+        self._requested.pop(sock.inode, None)  # An earlier attempt has failed.
         if not address.port:
             return None  # This is a client, unless ``listen`` follows.
         if (sock.protocol, address.port) in self.public:
@@ -87,12 +88,14 @@ class PodPorts:
             if sock.protocol == UDP:
                 admit_only(_borrow_server(sock, address))
             return None
-        is_ipv6_only = address.host == ANY_V6 and self._ipv6_only.pop(sock.inode, False)
+        is_ipv6_only = address.host == ANY_V6 and self._ipv6_only.get(sock.inode, False)
         if is_ipv6_only:
             _borrow_server(sock, address)  # Only with that option cleared can the socket have an IPv4 address.
         family = socket.AF_INET6 if is_ipv6_only else socket.AF_INET
         result = sock.redirect(address, self._hosts[family])
-        if not result:
+        if result:
+            del self._requested[sock.inode]
+        else:
             self._ports.add((sock.protocol, address.port, family))
         return result
 
