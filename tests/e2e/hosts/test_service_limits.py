@@ -66,7 +66,7 @@ def test_each_request_reaches_the_server_that_it_addressed_in_both_families(runt
             assert list_answers(site, machine, web, PORTS) == {"web"}
             assert list_answers(site, machine, empty + foreign, PORTS) == {REFUSED}
             assert list_answers(site, machine, own, PORTS) == list_answers(site, router, own, PORTS) == {"program"}
-        site.start_cluster()
+        site.start_cluster("--keep-options")
 
 
 @pytest.mark.parametrize("runtime", ["process", "docker"])
