@@ -1,4 +1,4 @@
-"""An exception that is no ``Exception``, such as that of pytest-timeout, reaches the program."""
+"""The outcome of a test, such as that of pytest-timeout, reaches the program. Other exceptions crash their actor."""
 
 import asyncio
 from contextlib import AsyncExitStack, suppress
@@ -11,8 +11,12 @@ from actors.testing import DeterministicLoop
 PLACES = ["constructor", "start", "handler", "later", "task", "stop"]
 
 
-class Interrupted(BaseException):
+class Interrupted(pytest.fail.Exception):
     pass
+
+
+class Panic(BaseException):
+    """Like the exception by which PyO3 reports a panic in Rust."""
 
 
 class Work(Ask[None]):
@@ -63,6 +67,16 @@ async def test_an_interruption_ends_the_block_of_its_system_at_once(place, error
     assert raised.value is error
     assert loop.time() - started_at < 5.0
     assert asyncio.current_task().cancelling() == 0
+
+
+@pytest.mark.parametrize("place", PLACES)
+@pytest.mark.parametrize("error", [Panic(), BaseExceptionGroup("tasks", [ValueError(), Panic()])])
+async def test_a_panic_ends_only_its_actor(place, error):
+    """SEMANTICS 5.7"""
+    async with System() as system:
+        await work_and_wait(system, place, error)
+        healthy = await system.spawn(Busy, "c", "nowhere", error)
+        assert await healthy.ask(Work()) is None
 
 
 async def test_an_interruption_during_the_stop_of_the_system_is_raised():
