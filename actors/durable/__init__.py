@@ -15,7 +15,7 @@ Modules in reading order:
   database), ``isolation`` (a refused key fails alone), ``wakeups`` (starts the keys whose stored work is due),
   ``key_listing``, ``prefix_listing``, ``addresses`` (where the other systems listen).
 - Databases: ``store`` (their interface), ``sqlite`` with ``sqlite_lock``, ``etcd`` with ``etcd_client``,
-  ``postgres``, and ``parent`` (a worker process uses the store of its parent).
+  ``postgres`` with ``postgres_pool``, and ``parent`` (a worker process uses the store of its parent).
 """
 
 from __future__ import annotations

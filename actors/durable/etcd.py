@@ -48,7 +48,8 @@ class EtcdStore:
 
     Systems with the same ``prefix`` share their keyed actors, and must have different names. ``lease_seconds`` is the
     time after which other systems take over the actors of a machine that is lost. ``tls`` may contain a client
-    certificate. The changes of one message may take 1 MB.
+    certificate, and an endpoint a user, as in ``https://shop:password@10.0.0.5:2379``. The changes of one message may
+    take 1 MB.
     """
 
     def __init__(
@@ -81,10 +82,11 @@ class EtcdSession:
         self._client = EtcdClient(store.endpoints, store.tls, store.lease_seconds / 4)
         self._prefix = f"{store.prefix}/"
         self._node = node
-        self._name = f"etcd {', '.join(store.endpoints)}"
+        self._name = self._client.name
         self._node_key = self._build_key("nodes", node)
         self._lock = asyncio.Lock()
         self._lease = 0
+        self._granted = 0  # the latest lease that is not revoked, also after a failed ``open``
         self._created = 0  # the revision that created the key of this system
         self._revision = 0  # the latest of that key; 0 if a transaction may still be under way
 
@@ -95,15 +97,15 @@ class EtcdSession:
         loop = asyncio.get_running_loop()
         deadline = loop.time() + 1.5 * self.lease_seconds
         async with self._lock:
-            old_lease, self._lease = self._lease, 0
+            self._lease = 0
             await self._client.open()
             try:
-                if old_lease:
-                    await self._revoke_lease(old_lease)
-                lease = int((await self._call_idempotent("lease/grant", {"TTL": int(self.lease_seconds)}))["ID"])
+                await self._revoke_lease()
+                response = await self._call_idempotent("lease/grant", {"TTL": int(self.lease_seconds)})
+                lease = self._granted = int(response["ID"])
                 while not await self._register_node(lease):
                     if loop.time() >= deadline:
-                        await self._revoke_lease(lease)
+                        await self._revoke_lease()
                         raise StoreFailed(self._name, f"another system is called {self._node!r}")
                     await asyncio.sleep(RETRY_SECONDS)
                     await self._call_idempotent("lease/keepalive", {"ID": lease})
@@ -118,18 +120,26 @@ class EtcdSession:
             {
                 "compare": [build_comparison(self._node_key, "CREATE", 0)],
                 "success": [build_put(self._node_key, lease=lease)],
+                "failure": [{"request_range": {"key": self._node_key}}],
             },
         )
-        self._created = self._revision = int(response["header"]["revision"])
-        return bool(response.get("succeeded"))
+        if response.get("succeeded"):
+            self._created = self._revision = int(response["header"]["revision"])
+            return True
+        (entry,) = response["responses"][0]["response_range"]["kvs"]
+        self._created, self._revision = int(entry["create_revision"]), int(entry["mod_revision"])
+        return int(entry.get("lease", 0)) == lease  # The response to an earlier attempt may have been lost.
 
-    async def _revoke_lease(self, lease: int) -> None:
+    async def _revoke_lease(self) -> None:
+        """etcd extends all leases after an outage, so a lease that is not revoked would keep its keys."""
         try:
-            await self._client.call("lease/revoke", {"ID": lease})
+            if self._granted:
+                await self._client.call("lease/revoke", {"ID": self._granted}, safe=True)
         except EtcdRefused:
             pass  # It is over already.
         except OutcomeUnknown as error:
             raise StoreFailed(self._name, str(error)) from error
+        self._granted = 0
 
     async def renew(self) -> None:
         """Extend the lease. Raises ``LeaseLost`` if it is over."""
@@ -138,15 +148,14 @@ class EtcdSession:
         if not lease or not int(response["result"].get("TTL", 0)):
             if self._lease == lease:
                 self._lease = 0
-            raise LeaseLost(self._name, f"the lease of {self._node} is over (lease_seconds)")
+            raise self._build_lease_lost_error()
 
     async def close(self) -> None:
         """End the lease, and with it all claims."""
         async with self._lock:
-            lease, self._lease = self._lease, 0
+            self._lease = 0
             try:
-                if lease:
-                    await self._revoke_lease(lease)
+                await self._revoke_lease()
             finally:
                 await self._client.close()
 
@@ -199,7 +208,7 @@ class EtcdSession:
                 first, end = self._build_event_range(key)
                 operations.append({"request_range": {"key": self._build_key("states", key)}})
                 operations.append({"request_range": {"key": first, "range_end": end}})
-            responses = (await self._call_idempotent("kv/txn", {"success": operations})).get("responses", [])
+            responses = (await self._read("kv/txn", {"success": operations})).get("responses", [])
             parts = [response["response_range"].get("kvs", []) for response in responses]
             for state, events in zip(parts[::2], parts[1::2], strict=True):
                 stored: list[bytes] = []
@@ -215,7 +224,7 @@ class EtcdSession:
         end = first[:-1] + bytes([first[-1] + 1])
         more = True
         while more:
-            response = await self._call_idempotent("kv/range", {"key": first, "range_end": end, "limit": PAGE})
+            response = await self._read("kv/range", {"key": first, "range_end": end, "limit": PAGE})
             page = [(decode_key(key_value), decode_value(key_value)) for key_value in response.get("kvs", [])]
             states += [(key[len(start) :].decode(), state) for key, state in page]
             more = bool(response.get("more"))
@@ -231,7 +240,7 @@ class EtcdSession:
         request = {"range_end": self._build_key(kind, end), "limit": min(limit, PAGE), "keys_only": True}
         start, keys, more = len(self._build_key(kind, "")), set[str](), True
         while more and len(keys) < limit:
-            response = await self._call_idempotent("kv/range", {**request, "key": self._build_key(kind, after) + b"\1"})
+            response = await self._read("kv/range", {**request, "key": self._build_key(kind, after) + b"\1"})
             for key_value in response.get("kvs", []):
                 after = decode_key(key_value)[start:].partition(b"\0")[0].decode()
                 keys.add(after)
@@ -302,7 +311,7 @@ class EtcdSession:
                     if loop.time() >= deadline:
                         raise StoreFailed(self._name, str(error)) from error
                     await asyncio.sleep(RETRY_SECONDS)
-        raise LeaseLost(self._name, f"the lease of {self._node} is over (lease_seconds)")
+        raise self._build_lease_lost_error()
 
     async def _fence_earlier_transactions(self, lease: int) -> bool:
         """Make transactions fail that are still under way. Returns False if the lease is over."""
@@ -320,11 +329,19 @@ class EtcdSession:
         responses: list[Any] = response["responses"]
         return responses
 
+    async def _read(self, path: str, body: Any) -> Any:
+        if not self._lease:
+            raise LeaseLost(self._name, f"the store is closed until {self._node} has a lease")
+        return await self._call_idempotent(path, body)
+
     async def _call_idempotent(self, path: str, body: Any) -> Any:
         try:
             return await self._client.call(path, body, safe=True)
         except (EtcdRefused, OutcomeUnknown) as error:
             raise StoreFailed(self._name, str(error)) from error
+
+    def _build_lease_lost_error(self) -> LeaseLost:
+        return LeaseLost(self._name, f"the lease of {self._node} is over (lease_seconds)")
 
     def _build_key(self, kind: str, name: str) -> bytes:
         return f"{self._prefix}{kind}/{name}".encode()

@@ -1,27 +1,38 @@
 """Keeps the state of actors in PostgreSQL, which several systems can share.
 
 Each transaction first locks the row of its system in ``nodes``. Whoever takes over the keys of a system deletes that
-row, and therefore waits for a transaction that is still under way.
+row, and therefore waits for a transaction that is still under way. If the client of that transaction is frozen or
+lost, its server process is ended first.
+
+No setting, lock or prepared statement outlasts a transaction, so a pooler may give each transaction another connection.
+Statements without arguments are sent together, because they take one round trip and never wait for the client.
 """
 
 from __future__ import annotations
 
 import asyncio
+import inspect
 import uuid
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from typing import Any, TypeVar
 
 import asyncpg
 
+from actors.durable.postgres_pool import FAILURES, TRANSIENT, ConnectionPool
 from actors.durable.store import Change, Holder, Stored, compute_prefix_end
 from actors.errors import KeyRefused, LeaseLost, StoreFailed
 
 T = TypeVar("T")
 
-CONNECTIONS = 4
 RETRY_SECONDS = 0.1
+SETTINGS = """
+SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off';
+"""
+"""What a transaction needs, whatever the defaults of the database are."""
+TABLE_NAMES = ("nodes", "claims", "states", "events")
 TABLES = """
-CREATE SCHEMA IF NOT EXISTS {0};
 CREATE TABLE IF NOT EXISTS {0}.nodes (node text PRIMARY KEY, lease text NOT NULL, ends timestamptz NOT NULL);
 CREATE TABLE IF NOT EXISTS {0}.claims (
     key text COLLATE "C" PRIMARY KEY, node text NOT NULL REFERENCES {0}.nodes ON DELETE CASCADE, address text NOT NULL);
@@ -30,16 +41,6 @@ CREATE TABLE IF NOT EXISTS {0}.states (key text COLLATE "C" PRIMARY KEY, state b
 CREATE TABLE IF NOT EXISTS {0}.events (
     key text COLLATE "C", number bigint, event bytea NOT NULL, PRIMARY KEY (key, number));
 """
-FAILURES = (asyncpg.PostgresError, asyncpg.InterfaceError, OSError, TimeoutError)
-TRANSIENT = (
-    asyncpg.PostgresConnectionError,
-    asyncpg.InterfaceError,
-    asyncpg.OperatorInterventionError,
-    asyncpg.TransactionRollbackError,
-    OSError,
-    TimeoutError,
-)
-"""Failures after which the same may succeed."""
 
 
 class PostgresStore:
@@ -47,13 +48,16 @@ class PostgresStore:
 
     Use it as ``System("web-1", store=PostgresStore("postgresql://user@host/db"))``. Systems with the same ``schema``
     share their keyed actors, and must have different names. The tables are created in that schema. ``lease_seconds`` is
-    the time after which other systems take over the actors of a machine that is lost.
+    the time after which other systems take over the actors of a machine that is lost. ``options`` are passed to
+    ``asyncpg.connect``, such as ``ssl`` or a function as ``password``.
     """
 
-    def __init__(self, url: str, schema: str = "actors", *, lease_seconds: float = 10.0) -> None:
+    def __init__(self, url: str, schema: str = "actors", *, lease_seconds: float = 10.0, **options: Any) -> None:
         if not schema.isidentifier():
             raise ValueError(f"expected the name of a schema, found {schema!r}")
+        inspect.signature(asyncpg.connect).bind(url, **options)  # Names a misspelt option.
         self.url = url
+        self.options = options
         self.schema = schema
         self.lease_seconds = lease_seconds
 
@@ -67,82 +71,94 @@ class PostgresSession:
 
     def __init__(self, store: PostgresStore, node: str) -> None:
         self.lease_seconds = store.lease_seconds
-        self._url = store.url
+        self._pool = ConnectionPool(store.url, store.options, store.lease_seconds / 4)
         self._schema = f'"{store.schema}"'
         self._node = node
+        self._lease_prefix = uuid.uuid4().hex  # A lease is this prefix and a number.
+        self._lease_count = 0
         self._lease = ""
+        self._writing = asyncio.Lock()
         self._transaction_in_doubt = False  # a transaction may still be under way
-        self._pool: Any = None
 
     # The lease
 
     async def open(self) -> None:
         """Begin a lease. Waits for the end of an earlier one of the same name. Raises ``StoreFailed``."""
-        old_lease, self._lease, lease = self._lease, "", uuid.uuid4().hex
         loop = asyncio.get_running_loop()
         deadline = loop.time() + 1.5 * self.lease_seconds
+        self._give_up_lease()
+        self._pool.open()
         try:
-            if self._pool is None:
-                seconds = self.lease_seconds / 4
-                self._pool = await asyncpg.create_pool(
-                    self._url, min_size=1, max_size=CONNECTIONS, timeout=seconds, command_timeout=seconds
-                )
-                await self._create_tables()
-            while not await self._register_node(lease, old_lease):
+            await self._create_tables()
+            while not await self._register_node():
                 if loop.time() >= deadline:
                     raise StoreFailed("PostgreSQL", f"another system is called {self._node!r}")
                 await asyncio.sleep(RETRY_SECONDS)
-        except FAILURES as error:
-            await self._terminate_pool()
-            raise StoreFailed("PostgreSQL", _format_error(error)) from error
         except BaseException:
-            await self._terminate_pool()
+            self._pool.close()
             raise
-        self._lease = lease
+        self._lease = self._format_latest_lease()
+
+    def _give_up_lease(self) -> None:
+        self._lease = ""
+        self._lease_count += 1
+
+    def _format_latest_lease(self) -> str:
+        return f"{self._lease_prefix}{self._lease_count:012}"
 
     async def _create_tables(self) -> None:
-        async with self._pool.acquire() as connection, connection.transaction():
-            await connection.execute("SELECT pg_advisory_xact_lock(1094931538)")  # Others may create them, too.
-            await connection.execute(TABLES.format(self._schema))
-
-    async def _register_node(self, lease: str, old_lease: str) -> bool:
-        await self._pool.execute(
-            self._format_sql("DELETE FROM {0}.nodes WHERE node = $1 AND lease = $2"), self._node, old_lease
+        """Create only what is missing: ``IF NOT EXISTS`` needs the privilege, and takes the locks, in any case."""
+        tables = " AND ".join(f"to_regclass('{{0}}.{name}') IS NOT NULL" for name in TABLE_NAMES)
+        if await self._execute(f"SELECT WHERE {tables}"):
+            return
+        has_schema = await self._execute("SELECT WHERE to_regnamespace('{0}') IS NOT NULL")
+        lock = "SELECT pg_advisory_xact_lock(1094931538);"  # Others may create them, too.
+        await self._execute(
+            SETTINGS + lock + ("" if has_schema else "CREATE SCHEMA IF NOT EXISTS {0};") + TABLES + "SELECT"
         )
-        await self._delete_expired_nodes()
-        insert = "INSERT INTO {0}.nodes VALUES ($1, $2, clock_timestamp() + $3 * interval '1 s') ON CONFLICT DO NOTHING"
-        status = await self._pool.execute(self._format_sql(insert), self._node, lease, self.lease_seconds)
-        return bool(status == "INSERT 0 1")
 
-    async def _delete_expired_nodes(self) -> None:
-        """Free the keys of the systems whose lease is over."""
-        await self._pool.execute(self._format_sql("DELETE FROM {0}.nodes WHERE ends < clock_timestamp()"))
+    async def _register_node(self) -> bool:
+        await self._delete_ended_leases()
+        insert = "INSERT INTO {0}.nodes VALUES ($1, $2, clock_timestamp() + $3 * interval '1 s') ON CONFLICT DO NOTHING"
+        return bool(await self._execute(insert, self._node, self._format_latest_lease(), self.lease_seconds))
+
+    async def _delete_ended_leases(self) -> None:
+        """Free the keys of the leases that have expired, and of this system's earlier ones. Waits for no lock."""
+        ended = f"""ends < clock_timestamp()
+            OR (starts_with(lease, '{self._lease_prefix}') AND lease COLLATE "C" < '{self._format_latest_lease()}')"""
+        delete = f"""{SETTINGS}
+            DELETE FROM {{0}}.nodes WHERE node IN (SELECT node FROM {{0}}.nodes WHERE {ended} FOR UPDATE SKIP LOCKED);
+            SELECT FROM {{0}}.nodes WHERE {ended}"""
+        if await self._execute(delete) and await self._end_abandoned_transactions(ended):
+            await asyncio.sleep(RETRY_SECONDS)  # The server process needs a moment to end.
+            await self._execute(delete)
+
+    async def _end_abandoned_transactions(self, nodes: str) -> bool:
+        """End the server processes that have locked one of ``nodes``, a condition, and wait for their clients.
+
+        No timeout of PostgreSQL covers a client that stops between two messages of one statement. A role sees what its
+        own processes wait for, and may end these.
+        """
+        terminate = f"""SELECT pg_terminate_backend(pid) FROM {{0}}.nodes JOIN pg_stat_activity ON backend_xid = xmax
+            WHERE ({nodes}) AND wait_event_type = 'Client' AND pg_has_role(usesysid, 'USAGE')"""
+        with suppress(StoreFailed):  # The transaction may still end by its timeout.
+            return bool(await self._execute(terminate))
+        return False
 
     async def renew(self) -> None:
         """Extend the lease. Raises ``LeaseLost`` if it is over."""
-        update = """UPDATE {0}.nodes SET ends = clock_timestamp() + $3 * interval '1 s'
-            WHERE node = $1 AND lease = $2 AND ends > clock_timestamp()"""
-        try:
-            status = await self._pool.execute(self._format_sql(update), self._node, self._lease, self.lease_seconds)
-        except FAILURES as error:
-            raise StoreFailed("PostgreSQL", _format_error(error)) from error
-        if status != "UPDATE 1":
+        update = f"""{SETTINGS} UPDATE {{0}}.nodes SET ends = clock_timestamp() + interval '{self.lease_seconds:f} s'
+            WHERE lease = '{self._lease}' AND ends > clock_timestamp()"""
+        if not await self._execute(update, urgent=True):
             raise self._build_lease_lost_error()
 
     async def close(self) -> None:
         """End the lease, and with it all claims."""
-        lease, self._lease = self._lease, ""
+        self._give_up_lease()
         try:
-            await self._pool.execute(self._format_sql("DELETE FROM {0}.nodes WHERE lease = $1"), lease)
-        except FAILURES as error:
-            raise StoreFailed("PostgreSQL", _format_error(error)) from error
+            await self._execute("DELETE FROM {0}.nodes WHERE starts_with(lease, $1)", self._lease_prefix)
         finally:
-            await self._terminate_pool()
-
-    async def _terminate_pool(self) -> None:
-        pool, self._pool = self._pool, None
-        if pool is not None:
-            pool.terminate()
+            self._pool.close()
 
     # Keys
 
@@ -150,6 +166,8 @@ class PostgresSession:
         """Take each of ``keys`` that nobody holds. Returns who holds them now."""
 
         async def insert_claims(connection: Any) -> list[Holder]:
+            # A frozen system may have locked one of the keys, and this transaction holds up the commits of its own.
+            await connection.execute(f"SET LOCAL lock_timeout = {self._compute_milliseconds(1 / 20)}")
             insert = """INSERT INTO {0}.claims SELECT key, $2, $3 FROM unnest($1::text[]) key ORDER BY key
                 ON CONFLICT DO NOTHING"""
             await connection.execute(self._format_sql(insert), list(keys), self._node, address)
@@ -160,10 +178,7 @@ class PostgresSession:
                 raise asyncpg.SerializationError("a key was released meanwhile")
             return [holders[key] for key in keys]
 
-        try:
-            await self._delete_expired_nodes()
-        except FAILURES as error:
-            raise StoreFailed("PostgreSQL", _format_error(error)) from error
+        await self._delete_ended_leases()
         return await self._write_under_lease(insert_claims)
 
     async def release(self, keys: Sequence[str]) -> None:
@@ -175,13 +190,14 @@ class PostgresSession:
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
-        states = await self._fetch_rows("SELECT key, state FROM {0}.states WHERE key = ANY($1::text[])", list(keys))
-        rows = await self._fetch_rows(
-            "SELECT key, event FROM {0}.events WHERE key = ANY($1::text[]) ORDER BY key, number", list(keys)
-        )
-        state, events = dict(states), {}  # type: dict[str, bytes], dict[str, list[bytes]]
-        for key, event in rows:
-            events.setdefault(key, []).append(event)
+        select = """SELECT key, NULL AS number, state FROM {0}.states WHERE key = ANY($1::text[])
+            UNION ALL SELECT key, number, event FROM {0}.events WHERE key = ANY($1::text[]) ORDER BY number"""
+        state, events = dict[str, bytes](), dict[str, list[bytes]]()
+        for key, number, value in await self._fetch_rows(select, list(keys)):
+            if number is None:
+                state[key] = value
+            else:
+                events.setdefault(key, []).append(value)
         return [Stored(state.get(key), events.get(key, [])) for key in keys]
 
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
@@ -207,24 +223,36 @@ class PostgresSession:
         ]
 
         async def write_changes(connection: Any) -> None:
-            for table in ("states", "events"):
-                await connection.execute(
-                    self._format_sql(f"DELETE FROM {{0}}.{table} WHERE key = ANY($1::text[])"), replaced
-                )
-            await connection.executemany(self._format_sql("INSERT INTO {0}.states VALUES ($1, $2)"), states)
-            insert = """INSERT INTO {0}.events VALUES ($1, $2, $3)
-                ON CONFLICT (key, number) DO UPDATE SET event = excluded.event"""
-            await connection.executemany(self._format_sql(insert), events)
+            if replaced:
+                delete = """WITH deleted AS (DELETE FROM {0}.states WHERE key = ANY($1::text[]))
+                    DELETE FROM {0}.events WHERE key = ANY($1::text[])"""
+                await connection.execute(self._format_sql(delete), replaced)
+            if states:
+                await connection.executemany(self._format_sql("INSERT INTO {0}.states VALUES ($1, $2)"), states)
+            if events:
+                insert = """INSERT INTO {0}.events VALUES ($1, $2, $3)
+                    ON CONFLICT (key, number) DO UPDATE SET event = excluded.event"""
+                await connection.executemany(self._format_sql(insert), events)
 
         await self._write_under_lease(write_changes)
 
     # Transactions
 
+    async def _execute(self, sql: str, *args: Any, urgent: bool = False) -> int:
+        """Run ``sql`` as one transaction, and return the number of rows of its last statement."""
+        try:
+            async with self._pool.acquire(urgent=urgent) as connection:
+                status = await connection.execute(self._format_sql(sql), *args)
+        except FAILURES as error:
+            raise StoreFailed("PostgreSQL", _format_error(error)) from error
+        return int(status.rpartition(" ")[2])
+
     async def _fetch_rows(self, sql: str, *args: Any) -> list[Any]:
-        if self._transaction_in_doubt:
+        if self._transaction_in_doubt or not self._lease:
             await self._write_under_lease(lambda connection: asyncio.sleep(0))
         try:
-            rows: list[Any] = await self._pool.fetch(self._format_sql(sql), *args)
+            async with self._pool.acquire() as connection:
+                rows: list[Any] = await connection.fetch(self._format_sql(sql), *args)
         except FAILURES as error:
             raise _convert_error(error) from error
         return rows
@@ -233,22 +261,38 @@ class PostgresSession:
         """Do ``work`` in a transaction under the lease. Repeats it when the connection was lost."""
         lease, loop = self._lease, asyncio.get_running_loop()
         deadline = loop.time() + self.lease_seconds
-        while lease and lease == self._lease:
-            try:
-                async with self._pool.acquire() as connection, connection.transaction():
-                    lock = "SELECT 1 FROM {0}.nodes WHERE lease = $1 AND ends > clock_timestamp() FOR UPDATE"
-                    if await connection.fetchval(self._format_sql(lock), lease) is None:
-                        break
-                    result = await work(connection)
-                self._transaction_in_doubt = False
-            except FAILURES as error:
-                self._transaction_in_doubt = True
-                if not isinstance(error, TRANSIENT) or loop.time() >= deadline:
-                    raise _convert_error(error) from error
+        async with self._writing:
+            while lease and lease == self._lease:
+                if self._transaction_in_doubt:
+                    await self._end_abandoned_transactions(f"lease = '{lease}'")
+                try:
+                    return await self._try_transaction(lease, work)
+                except FAILURES as error:
+                    if not isinstance(error, TRANSIENT) or loop.time() >= deadline:
+                        raise _convert_error(error) from error
                 await asyncio.sleep(RETRY_SECONDS)
-            else:
-                return result
         raise self._build_lease_lost_error()
+
+    async def _try_transaction(self, lease: str, work: Callable[[Any], Awaitable[T]]) -> T:
+        begin = f"""BEGIN; {SETTINGS}
+            SET LOCAL idle_in_transaction_session_timeout = {self._compute_milliseconds(1 / 2)};
+            SELECT FROM {self._schema}.nodes WHERE lease = '{lease}' AND ends > clock_timestamp() FOR UPDATE"""
+        try:
+            async with self._pool.acquire() as connection:
+                if await connection.execute(begin) != "SELECT 1":
+                    if self._lease == lease:
+                        self._lease = ""
+                    raise self._build_lease_lost_error()
+                result = await work(connection)
+                await connection.execute("COMMIT")
+        except BaseException:
+            self._transaction_in_doubt = True
+            raise
+        self._transaction_in_doubt = False
+        return result
+
+    def _compute_milliseconds(self, share_of_lease: float) -> int:
+        return max(1, round(1000 * share_of_lease * self.lease_seconds))
 
     def _format_sql(self, statement: str) -> str:
         return statement.format(self._schema)

@@ -33,6 +33,8 @@ MIGRATIONS: dict[int, str] = {
     """
 }
 """The statements that lead from each version to the next. A new file has version 0."""
+OLDEST_SQLITE = (3, 33, 0)
+"""The first version with the table ``sqlite_schema``."""
 LOCK_SECONDS = 5.0
 """Time for another process that is ending to release the file."""
 LOCK_POLL_SECONDS = 0.05
@@ -53,6 +55,10 @@ class SqliteStore:
 
     async def open(self) -> None:
         """Open the file, or create it readable only by its owner. Raises ``StoreFailed``."""
+        if sqlite3.sqlite_version_info < OLDEST_SQLITE:
+            oldest, found = (".".join(map(str, version)) for version in (OLDEST_SQLITE, sqlite3.sqlite_version_info))
+            remedy = "use a Python with a newer SQLite"
+            raise StoreFailed(self.path, f"expected SQLite {oldest} or newer, found SQLite {found}; {remedy}")
         if not hasattr(asyncio.get_running_loop(), "wall_time"):  # A loop with virtual time has no threads.
             self._thread = ThreadPoolExecutor(1, f"actors store {self.path}")
         try:

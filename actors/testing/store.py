@@ -115,10 +115,12 @@ class MemorySession:
         self._store = store
         self._node = node
         self._lease = object()
+        self._is_open = False
 
     async def open(self) -> None:
         """Begin a lease. Waits for the end of an earlier one of the same name."""
         store, loop = self._store, asyncio.get_running_loop()
+        self._is_open = False
         await self._simulate_round_trip(leased=False)
         if store.leases.get(self._node, (None,))[0] is self._lease:
             store.end(self._node)
@@ -128,7 +130,7 @@ class MemorySession:
                 raise StoreFailed("in memory", f"another system is called {self._node!r}")
             await asyncio.sleep(0.1)
             await self._simulate_round_trip(leased=False)
-        self._lease = object()
+        self._lease, self._is_open = object(), True
         store.leases[self._node] = self._lease, loop.time() + self.lease_seconds
 
     async def renew(self) -> None:
@@ -165,7 +167,9 @@ class MemorySession:
         self._store.states.apply(changes)
 
     async def close(self) -> None:
-        """End the lease, and with it all claims."""
+        """End the lease, and with it all claims. If the store is out of reach, the lease has to expire."""
+        self._is_open = False
+        self._raise_if_unreachable()
         if self._store.leases.get(self._node, (None,))[0] is self._lease:
             self._store.end(self._node)
 
@@ -177,8 +181,12 @@ class MemorySession:
         """A round trip. The call takes effect after it, unless the lease under which it began is over."""
         store, lease = self._store, self._lease
         await asyncio.sleep(store.delay())
-        if self._node in store.cut:
-            raise StoreFailed("in memory", f"{self._node} cannot reach it")
+        self._raise_if_unreachable()
         store._end_expired_leases()
-        if leased and store.leases.get(self._node, (None,))[0] is not lease:
+        if leased and not (self._is_open and store.leases.get(self._node, (None,))[0] is lease):
             raise LeaseLost("in memory", f"the lease of {self._node} is over (lease_seconds)")
+
+    def _raise_if_unreachable(self) -> None:
+        self._store.states._raise_if_broken()
+        if self._node in self._store.cut:
+            raise StoreFailed("in memory", f"{self._node} cannot reach it")

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 
 from actors.durable.store import Change, Store, Stored
+from actors.errors import StoreFailed
 
 ConformanceCheck = Callable[[Store], Awaitable[None]]
 
@@ -53,3 +55,23 @@ CONFORMANCE_CHECKS: list[ConformanceCheck] = [
     a_scan_finds_the_keys_below_a_prefix,
     many_changes_are_stored_at_once,
 ]
+
+
+async def every_call_fails_until_a_session_has_reopened(session, break_database) -> None:
+    """``break_database`` is a context in which the database cannot be reached."""
+    calls = [
+        session.renew,
+        lambda: session.claim(["a"], ""),
+        lambda: session.release(["a"]),
+        lambda: session.load(["a"]),
+        lambda: session.scan("a"),
+        lambda: session._list_stored_keys("a", "a", 1),
+        lambda: session.commit([Change("a", b"2")]),
+    ]
+    await session.commit([Change("a", b"1")])
+    with break_database:
+        failures = await asyncio.gather(session.open(), *(call() for call in calls), return_exceptions=True)
+    failures += await asyncio.gather(*(call() for call in calls), return_exceptions=True)
+    assert [failure for failure in failures if not isinstance(failure, StoreFailed)] == []
+    await asyncio.wait_for(session.open(), session.lease_seconds / 2)  # It does not wait for its own earlier lease.
+    assert await session.load(["a"]) == [Stored(b"1")]

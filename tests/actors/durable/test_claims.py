@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -26,6 +27,7 @@ from actors import (
 )
 from actors.durable.journal import Journal
 from actors.testing import MemoryNetwork, SharedMemoryStore
+from tests.actors.durable.conformance import every_call_fails_until_a_session_has_reopened
 from tests.actors.durable.purse import Add, Purse, Where
 
 SECRET = Secret(b"a secret of the tests")
@@ -210,3 +212,10 @@ async def test_a_key_that_starts_again_during_its_release_stays_claimed(monkeypa
         await ann["a"].ask(Add(1))
         await asyncio.sleep(2.0)
         assert [await shop.purses["b"].of(key).ask(Where()) for key in ("ann", "bob")] == ["a", "b"]
+
+
+async def test_the_simulated_store_fails_like_a_real_one_while_it_reopens():
+    store = SharedMemoryStore()
+    session = store.session("a")
+    await session.open()
+    await every_call_fails_until_a_session_has_reopened(session, patch.object(store, "cut", {"a"}))

@@ -8,15 +8,16 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
 from actors import Keyed, Secret, StoreFailed, System, child
 from actors.durable.etcd import EtcdSession, EtcdStore
-from actors.durable.etcd_client import OutcomeUnknown
+from actors.durable.etcd_client import OutcomeUnknown, _parse_response
 from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost
-from tests.actors.durable.conformance import CONFORMANCE_CHECKS
+from tests.actors.durable.conformance import CONFORMANCE_CHECKS, every_call_fails_until_a_session_has_reopened
 from tests.actors.durable.purse import Add, Purse, Where
 from tests.actors.durable.releases_model import compare_with_model
 from tests.store import etcd
@@ -210,3 +211,44 @@ async def test_a_key_with_a_nul_cannot_add_events_to_another_key(session: EtcdSe
     with pytest.raises(StoreFailed, match="contains a NUL"):
         await session.commit([Change("ann\x00007", None, [b"foreign"])])
     assert await session.load(keys) == [Stored(b"state", [key.encode()]) for key in keys]
+
+
+async def test_every_call_fails_while_the_store_reopens(session):
+    unreachable = mock.patch.object(session._client, "_endpoints", [f"http://127.0.0.1:{etcd.find_free_ports(1)[0]}"])
+    await every_call_fails_until_a_session_has_reopened(session, unreachable)
+
+
+async def test_a_system_knows_its_own_registration_whose_response_was_lost(session):
+    assert await session._register_node(session._lease)
+    await session.commit([Change("a", b"1")])
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        b'{"error": "etcdserver: no leader", "message": "etcdserver: no leader", "code": 14}',
+        b'{"error": {"grpc_code": 14, "http_code": 503, "message": "etcdserver: no leader"}}',
+        b'{"error": {"code": 14, "message": "etcdserver: no leader"}}',
+        b'{"code": 9, "message": "etcdserver: rpc not supported for learner"}',
+    ],
+)
+def test_a_member_that_cannot_serve_is_not_taken_for_a_refusal_of_etcd(body):
+    with pytest.raises(OutcomeUnknown):
+        _parse_response(body, "a member")
+
+
+async def test_a_user_logs_in_again_and_no_error_shows_the_password(tmp_path):
+    with etcd.run_etcd(tmp_path / "data", "--bcrypt-cost=4") as url:
+        session = EtcdStore(url.replace("//", "//root:s%40cret@"), lease_seconds=LEASE_SECONDS).session("a")
+        await session.open()
+        await session._client.call("auth/user/add", {"name": "root", "password": "s@cret"})
+        await session._client.call("auth/user/grant", {"user": "root", "role": "root"})
+        await session._client.call("auth/enable", {})
+        await session.commit([Change("a", b"1")])
+        await session._client.call("auth/user/changepw", {"name": "root", "password": "s@cret"})  # ends the token
+        assert await session.load(["a"]) == [Stored(b"1")]
+        await session.close()
+        for user, cause in (("", "USER:PASSWORD"), ("root:hunter2@", "authentication failed")):
+            with pytest.raises(StoreFailed, match=cause) as raised:
+                await EtcdStore(url.replace("//", f"//{user}"), lease_seconds=LEASE_SECONDS).session("b").open()
+            assert "hunter2" not in str(raised.value)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
+from unittest import mock
 
 import pytest
 
@@ -12,13 +13,16 @@ from actors import Keyed, Secret, StoreFailed, System, child
 from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost
 from tests.actors.durable import postgres
-from tests.actors.durable.conformance import CONFORMANCE_CHECKS
+from tests.actors.durable.conformance import CONFORMANCE_CHECKS, every_call_fails_until_a_session_has_reopened
 from tests.actors.durable.purse import Add, Purse, Where
 from tests.actors.durable.releases_model import compare_with_model
 from tests.e2e.binaries import needs_program
 
 pytest.importorskip("asyncpg")
+import asyncpg
+
 from actors.durable.postgres import PostgresSession, PostgresStore
+from actors.durable.postgres_pool import ConnectionPool
 from tests.actors.durable.postgres import url  # noqa: F401
 
 pytestmark = [
@@ -59,7 +63,7 @@ async def test_a_key_has_one_holder(session: PostgresSession, url: str) -> None:
 async def test_nothing_is_stored_after_the_lease(session: PostgresSession) -> None:
     """SEMANTICS 24.3"""
     await session.commit([Change("a", b"1")])
-    await session._pool.execute(session._format_sql("UPDATE {0}.nodes SET ends = now() - interval '1 s'"))
+    await session._execute("UPDATE {0}.nodes SET ends = now() - interval '1 s'")
     with pytest.raises(LeaseLost):
         await session.commit([Change("a", b"2")])
     with pytest.raises(LeaseLost):
@@ -110,3 +114,73 @@ def test_a_schema_cannot_contain_sql() -> None:
 async def test_a_change_that_postgres_refuses_is_not_repeated(session: PostgresSession) -> None:
     with pytest.raises(StoreFailed, match="0x00"):
         await asyncio.wait_for(session.commit([Change("\0", b"1")]), 60.0)
+
+
+async def test_every_call_fails_while_the_store_reopens(session):
+    unreachable = mock.patch.object(session._pool, "_take_connection", side_effect=ConnectionRefusedError)
+    await every_call_fails_until_a_session_has_reopened(session, unreachable)
+
+
+async def test_a_frozen_transaction_holds_up_only_its_own_keys_and_only_for_its_lease(url):  # noqa: F811
+    lost, other = (PostgresStore(url, "frozen", lease_seconds=LEASE_SECONDS).session(name) for name in "ab")
+    for session in (lost, other):
+        await session.open()
+    await lost.claim(["held"], "")
+    await lost._execute("UPDATE {0}.nodes SET ends = now() WHERE node = 'a'")
+    frozen = await asyncpg.connect(url)  # It sets no timeout, like a system of an earlier release.
+    await frozen.execute("BEGIN; SELECT FROM frozen.nodes WHERE node = 'a' FOR UPDATE")
+    assert await other.claim(["new"], "") == [Holder("b")]
+    async with asyncio.timeout(60.0):
+        while await other.claim(["held"], "") != [Holder("b")]:
+            pass
+    frozen.terminate()
+    for session in (lost, other):
+        await session.close()
+
+
+@pytest.mark.parametrize("role", ["owner", "writer"])
+async def test_a_role_needs_only_its_schema_or_only_the_tables(url, role):  # noqa: F811
+    administrator = await asyncpg.connect(url)
+    await administrator.execute(f"CREATE ROLE {role} LOGIN")
+    if role == "owner":
+        await administrator.execute("CREATE SCHEMA owner AUTHORIZATION owner")
+    else:
+        async with System(store=PostgresStore(url, role)):
+            await administrator.execute("""GRANT USAGE ON SCHEMA writer TO writer;
+                GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA writer TO writer""")
+    await administrator.close()
+    session = PostgresStore(url, role, lease_seconds=LEASE_SECONDS, user=role).session("a")
+    await session.open()
+    assert await session.claim(["a"], "") == [Holder("a")]
+    for check in CONFORMANCE_CHECKS:
+        await check(session)
+    await session.close()
+
+
+@pytest.mark.parametrize(("default", "used"), [("off", "on"), ("remote_apply", "remote_apply")])
+async def test_a_commit_waits_for_the_disk_whatever_the_default_is(url, default, used):  # noqa: F811
+    store = PostgresStore(url, lease_seconds=LEASE_SECONDS, server_settings={"synchronous_commit": default})
+    session = store.session("a")
+    await session.open()
+    assert await session._write_under_lease(lambda connection: connection.fetchval("SHOW synchronous_commit")) == used
+    assert [tuple(row) for row in await session._fetch_rows("SHOW synchronous_commit")] == [(default,)]
+    await session.close()
+
+
+def test_a_misspelt_option_is_named():
+    with pytest.raises(TypeError, match="pasword"):
+        PostgresStore("postgresql://", pasword="secret")
+
+
+@pytest.mark.parametrize(
+    ("address", "options", "hosts"),
+    [
+        ("postgresql://ann:a%2Cb@one:1,two/db", {}, [("one", 1), ("two", 5432)]),
+        ("postgresql://[::1]:1,[::2],%2Frun:3/db", {}, [("::1", 1), ("::2", 5432), ("/run", 3)]),
+        ("postgresql://one:1,[::1]:2/db", {}, [("one", 1), ("::1", 2)]),
+        ("postgresql:///db?host=one,two&port=1,2", {}, [("one", 1), ("two", 2)]),
+        ("postgresql://other/db", {"host": ["one", "::1"], "port": 7}, [("one", 7), ("::1", 7)]),
+    ],
+)
+def test_each_host_is_tried_by_itself(address, options, hosts):
+    assert [(host["host"], host["port"]) for host in ConnectionPool(address, options, 1.0)._hosts] == hosts

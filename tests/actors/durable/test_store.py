@@ -127,3 +127,10 @@ def test_a_store_in_memory_keeps_nothing_of_an_erased_key() -> None:
     store = MemoryStore()
     store.apply([Change("a", b"state", [b"event"]), Change("a", b"")])
     assert vars(store) == vars(MemoryStore())
+
+
+async def test_an_old_sqlite_is_refused_by_name_before_a_file_is_made(tmp_path, monkeypatch):
+    monkeypatch.setattr("sqlite3.sqlite_version_info", (3, 31, 1))
+    with pytest.raises(StoreFailed, match=r"expected SQLite 3\.33\.0 or newer, found SQLite 3\.31\.1"):
+        await SqliteStore(tmp_path / "state.db").open()
+    assert list(tmp_path.iterdir()) == []
