@@ -83,6 +83,12 @@ class Metrics(Collector):
         for reason, count in statistics.dead_letters.items():
             dead_letters.add_metric([*name, reason], count)
         yield dead_letters
+        failures = CounterMetricFamily(
+            "actors_loop_failures", "Failures of the library's own loops.", labels=["system", "loop"]
+        )
+        for loop, count in statistics.loop_failures.items():
+            failures.add_metric([*name, loop], count)
+        yield failures
         for metric, help_text, value in (
             ("asks_waiting", "Asks that wait for a reply.", statistics.asks),
             ("workers", "Tasks in which handlers run.", statistics.workers),

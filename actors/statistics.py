@@ -55,3 +55,5 @@ class SystemStatistics(Report, frozen=True):
     asks: int
     """Asks waiting for a reply."""
     workers: int
+    loop_failures: dict[str, int]
+    """Failures of the library's own loops, such as "lease" or "commits", by loop. A loop goes on after a failure."""

@@ -216,10 +216,10 @@ class System(Runtime):
             from actors.durable.claims import Claims
 
             session = store.session(self.name)
-            journal = Journal(session, self.create_task)
+            journal = Journal(session, self.loops)
             self.claims = Claims(self, session, journal, lambda: self.remoting.public)
         else:
-            journal = Journal(store, self.create_task)
+            journal = Journal(store, self.loops)
         await journal.open()
         self.journal = journal
 
@@ -461,6 +461,7 @@ class System(Runtime):
             dead_letters=dict(self.dead_letters.counts),
             asks=len(self.asks.waiting),
             workers=len(self.workers),
+            loop_failures=dict(self.loops.failures),
         )
 
     def totals(self) -> dict[str, Totals]:

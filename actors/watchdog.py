@@ -121,6 +121,9 @@ class _HeartbeatThread(threading.Thread):
         return HoldStatistics(self._holds, self._reported, self._longest, True)
 
     def run(self) -> None:
+        self._system.loops.run_blocking("watchdog", self._watch_loop)
+
+    def _watch_loop(self) -> None:
         while not self._stop_event.wait(BEAT_SECONDS):
             beat = threading.Event()
             scheduled_at = time.monotonic()

@@ -10,6 +10,7 @@ Modules in reading order:
 - Life cycle: ``instances`` (creates them), ``lifecycle`` (starts and stops them), ``restart_manager`` (restarts them),
   ``keyed`` (an actor for each key), ``links``, ``owned`` (an actor's tasks), ``abandon`` (work that nobody waits for).
 - The end of a system: ``signals`` (SIGTERM), ``drain`` (finishes work before a stop), ``shutdown``.
-- Errors: ``slips`` (names common mistakes), ``interruptions`` (exceptions for the program).
+- Errors: ``slips`` (names common mistakes), ``interruptions`` (exceptions for the program), ``loops`` (keeps the
+  library's own loops running).
 - Lookup: ``names`` (registered names), ``ring`` (consistent hashing).
 """

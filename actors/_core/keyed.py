@@ -137,6 +137,8 @@ class KeyedRestartManager(RestartManager):
                     log.warning("the messages of a key wait", actor=cell.path, error=str(error))
                 failure = error
                 await self._sleep_unless_stopped([cell], RETRY_SECONDS)
+            except BaseException as error:
+                await self._sleep_unless_stopped([cell], cell.system.loops.absorb("placement", error))
             else:
                 if spec is not None:
                     cell.spec = spec

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from actors._core import current
 from actors._core.asks import DOWN, OK, REFUSED, TOO_LARGE, PendingAsks
 from actors._core.call import PLAIN, read_call
+from actors._core.loops import Loops
 from actors._core.portal import SystemPortal
 from actors._core.task_asks import TaskAsk, TaskAsks
 from actors._core.tasks.support import schedule_task
@@ -101,6 +102,7 @@ class Runtime(ABC):
         self.thread = get_ident()
         self._portal = SystemPortal(self.loop, self.name, self._create_call_context)
         self.clock: Clock = clock or LoopClock(self.loop)
+        self.loops = Loops(self.clock, self.create_task)
         self.clock_jumps = ClockJumpMonitor(self.clock)
         self.context = contextvars.copy_context()
         self.context.run(current.actor.set, None)

@@ -7,10 +7,11 @@ in answer to a claim. A lookup therefore takes the key of an absent system, and 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
 
+from actors._core.loops import Loops
+from actors.durable.isolation import fail_waiters
 from actors.durable.store import NODE_PREFIX, Holder, Session
 from actors.errors import StoreFailed
 
@@ -18,17 +19,11 @@ from actors.errors import StoreFailed
 class NodeAddresses:
     """Announces the system ``node``, and looks up other systems."""
 
-    def __init__(
-        self,
-        node: str,
-        session: Session,
-        address: Callable[[], str],
-        create_task: Callable[[Coroutine[Any, Any, None], str], asyncio.Task[None]],
-    ) -> None:
+    def __init__(self, node: str, session: Session, address: Callable[[], str], loops: Loops) -> None:
         self._node = node
         self._session = session
         self._address = address
-        self._create_task = create_task
+        self._loops = loops
         self._lookups: dict[str, asyncio.Future[Holder | None]] = {}
         self._borrowed: set[str] = set()  # the names of other systems that this system may hold
         self._task: asyncio.Task[None] | None = None
@@ -49,7 +44,7 @@ class NodeAddresses:
         if not self.is_announced and self._address():
             self._lookups.setdefault(self._node, asyncio.get_running_loop().create_future())
         if (self._lookups or self._borrowed) and not self._is_stopped and (self._task is None or self._task.done()):
-            self._task = self._create_task(self._call_store(), "find the systems of the store")
+            self._task = self._loops.start("addresses", self._call_store, "find the systems of the store")
 
     def stop(self) -> None:
         self._is_stopped = True
@@ -71,11 +66,11 @@ class NodeAddresses:
         self._borrowed.update(node for node in nodes if node != self._node)  # A failed call may have taken effect.
         try:
             holders = await self._session.claim([NODE_PREFIX + node for node in nodes], self._address())
-        except StoreFailed as failure:
-            for lookup in map(self._lookups.pop, nodes):
-                lookup.set_exception(failure)
-                lookup.exception()  # Whoever waits for it may have gone.
-            return
+        except BaseException as error:
+            fail_waiters([self._lookups.pop(node) for node in nodes], error)
+            if isinstance(error, StoreFailed):
+                return
+            raise
         for node, holder in zip(nodes, holders, strict=True):
             if holder.node != self._node:
                 self._borrowed.discard(node)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from actors.durable.addresses import NodeAddresses
-from actors.durable.isolation import call_for_keys
+from actors.durable.isolation import call_for_keys, fail_waiters
 from actors.durable.journal import Journal
 from actors.durable.store import NODE_PREFIX, Holder, Session
 from actors.errors import LeaseLost, StoreFailed
@@ -25,8 +25,6 @@ if TYPE_CHECKING:
 
 RENEWALS = 4
 """Renewals in the time of a lease. The actors end when the last quarter of it begins."""
-REOPEN_SECONDS = 0.5
-"""The delay between attempts to begin a new lease."""
 
 
 class PendingClaim:
@@ -50,16 +48,19 @@ class Claims:
         self._claimed: dict[str, Cell] = {}
         self._pending_claims: dict[str, PendingClaim] = {}
         self._pending_releases: dict[str, Cell] = {}  # held, but not needed any more
-        self._task: asyncio.Task[None] | None = None  # exists only while there is something to claim or release
+        self._task: asyncio.Task[None] | None = None  # runs only while there is something to claim or release
         self._renewal: asyncio.Task[None] | None = None  # exists from ``start`` to ``stop``
         self._lease: object | None = object()  # None from its loss until the next one begins
+        self._renewed_at = 0.0  # when the last successful renewal began
+        self.lease_seconds = session.lease_seconds
         self.keyed_paths: set[str] = set()
         """The ``Keyed`` actors of this system whose keys are shared."""
-        self.addresses = NodeAddresses(system.name, session, address, system.create_task)
+        self.addresses = NodeAddresses(system.name, session, address, system.loops)
 
     def start(self) -> None:
         """Renew the lease from now on."""
-        self._renewal = self._system.create_task(self._keep_lease_renewed(), "renew the lease of the store")
+        self._renewed_at = self._system.clock.monotonic()
+        self._renewal = self._system.loops.start("lease", self._keep_lease, "renew the lease of the store")
 
     def stop(self) -> None:
         """Make no further calls of the store, which is about to be closed. Closing it frees all keys."""
@@ -103,18 +104,20 @@ class Claims:
             self._ensure_sync_task()
 
     def _ensure_sync_task(self) -> None:
-        if self._task is None:
-            self._task = self._system.create_task(self._sync_claims(), "claim the keys of actors")
+        if self._task is None or self._task.done():
+            self._task = self._system.loops.start("claims", self._sync_claims, "claim the keys of actors")
 
     async def _sync_claims(self) -> None:
         """Release and claim keys, those of one turn of the event loop in one call of the store."""
-        try:
-            while self._pending_releases or self._pending_claims:
-                await asyncio.sleep(0)
-                await self._release_pending_keys()
-                await self._claim_pending_keys()
-        finally:
-            self._task = None
+        while self._pending_releases or self._pending_claims:
+            await asyncio.sleep(0)
+            await self._release_pending_keys()
+            claims, self._pending_claims = self._pending_claims, {}
+            try:
+                await self._claim_keys(claims)
+            except BaseException as error:
+                fail_waiters([claim.holder for claim in claims.values()], error)
+                raise
 
     async def _release_pending_keys(self) -> None:
         releases = dict(self._pending_releases)
@@ -129,8 +132,7 @@ class Claims:
         except StoreFailed as failure:  # They stay with this system, which gets their messages.
             log.warning("keys are not released", count=len(keys), error=str(failure))
 
-    async def _claim_pending_keys(self) -> None:
-        claims, self._pending_claims = self._pending_claims, {}
+    async def _claim_keys(self, claims: dict[str, PendingClaim]) -> None:
         if not claims:
             return
         lease = self._lease
@@ -144,8 +146,7 @@ class Claims:
         results = await call_for_keys(claim_keys, list(claims), f"{NODE_PREFIX}{self._system.name}/unused")
         for (key, claim), holder in zip(claims.items(), results, strict=True):
             if isinstance(holder, StoreFailed):
-                claim.holder.set_exception(holder)
-                claim.holder.exception()  # Whoever waits for it may have gone.
+                fail_waiters([claim.holder], holder)
                 continue
             if holder.node == self._system.name and lease is self._lease:
                 self._claimed[key] = claim.cell
@@ -153,38 +154,50 @@ class Claims:
 
     # The lease
 
-    async def _keep_lease_renewed(self) -> None:
-        clock, seconds = self._system.clock, self._session.lease_seconds
-        pause = seconds / RENEWALS
-        last_renewal = clock.monotonic()  # when the last successful renewal began
-        while self._renewal is not None and self._lease is not None:  # A system that stops begins no new lease.
-            started_at, deadline = clock.monotonic(), last_renewal + seconds - pause
-            try:
-                async with asyncio.timeout(max(0.0, deadline - started_at)):
-                    await self._session.renew()
-                last_renewal = started_at
-                self.addresses.sync()
-            except (StoreFailed, TimeoutError) as error:
-                if isinstance(error, LeaseLost) or clock.monotonic() >= deadline:
-                    await self._on_lease_lost(str(error) or "the store does not answer")
-                    last_renewal = clock.monotonic()
-                    continue
-            await clock.sleep(min(pause, max(0.0, last_renewal + seconds - pause - clock.monotonic())))
+    async def _keep_lease(self) -> None:
+        while self._renewal is not None:
+            if self._lease is not None:
+                await self._renew_lease()
+            elif self._system.running:
+                await self._begin_lease()
+            else:
+                return  # A system that stops begins no new lease.
 
-    async def _on_lease_lost(self, reason: str) -> None:
-        """End the actors of all held keys, and begin a new lease."""
+    async def _renew_lease(self) -> None:
+        """Try once, and wait for the next attempt. Whatever fails, the actors end at the deadline."""
+        clock, pause = self._system.clock, self.lease_seconds / RENEWALS
+        started_at, safe_seconds = clock.monotonic(), self.lease_seconds - pause
+        try:
+            await self._renew_within(self._renewed_at + safe_seconds - started_at)
+            self.addresses.sync()
+        except BaseException as error:
+            pause = min(pause, self._system.loops.absorb("lease", error))
+            if isinstance(error, LeaseLost) or clock.monotonic() >= self._renewed_at + safe_seconds:
+                self._end_held_actors(str(error))
+                return
+        await clock.sleep(min(pause, max(0.0, self._renewed_at + safe_seconds - clock.monotonic())))
+
+    async def _renew_within(self, seconds: float) -> None:
+        started_at = self._system.clock.monotonic()
+        try:
+            async with asyncio.timeout(max(0.0, seconds)):
+                await self._session.renew()
+        except TimeoutError:
+            raise StoreFailed(f"of {self._system.name}", "it does not answer") from None
+        self._renewed_at = started_at
+
+    def _end_held_actors(self, reason: str) -> None:
         claimed, self._claimed, self._pending_releases = self._claimed, {}, {}
         self._lease = None
         log.error("the lease of the store is lost", node=self._system.name, actors=len(claimed), error=reason)
         for cell in claimed.values():
-            cell.end(Exit(MOVED, f"{self._system.name} cannot renew its lease within lease_seconds"))
-        await self._journal.drain_lost_lease()
-        while self._system.running:
             try:
-                await self._session.open()
-            except StoreFailed as error:
-                log.warning("no new lease yet", node=self._system.name, error=str(error))
-                await self._system.clock.sleep(REOPEN_SECONDS)
-            else:
-                self._lease, self.addresses.is_announced = object(), False
-                return
+                cell.end(Exit(MOVED, f"{self._system.name} cannot renew its lease within lease_seconds"))
+            except BaseException as error:
+                self._system.loops.absorb("lease", error)
+
+    async def _begin_lease(self) -> None:
+        await self._journal.drain_lost_lease()
+        await self._session.open()
+        await self._renew_within(self.lease_seconds / 2)  # A slow ``open`` does not tell when the lease began.
+        self._lease, self.addresses.is_announced = object(), False

@@ -1,11 +1,14 @@
-"""Keeps a key that the store refuses from failing the other keys of its batch."""
+"""The failures of a batch of keys: a key that the store refuses fails alone, and no caller is left waiting."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Sequence
-from typing import TypeVar
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from typing import Any, TypeVar
 
+from actors._core.interruptions import is_crash
 from actors.errors import KeyRefused, LeaseLost, StoreFailed
+from actors.exit import describe_error
 
 T = TypeVar("T")
 
@@ -20,10 +23,8 @@ async def call_for_keys(
     """
     try:
         return await call(keys)
-    except UnicodeEncodeError as error:
-        failure: StoreFailed = KeyRefused("of the actors", f"a key is not valid Unicode: {error.reason}")
-    except StoreFailed as error:
-        failure = error
+    except (UnicodeEncodeError, StoreFailed) as error:
+        failure = convert_failure(error)
     if len(keys) == 1 or isinstance(failure, LeaseLost):
         return [failure] * len(keys)
     if not isinstance(failure, KeyRefused):
@@ -33,3 +34,20 @@ async def call_for_keys(
             return [failure] * len(keys)
     halves = keys[: len(keys) // 2], keys[len(keys) // 2 :]
     return [result for half in halves for result in await call_for_keys(call, half, harmless_key)]
+
+
+def convert_failure(error: BaseException) -> StoreFailed:
+    """The failure that callers get if a call of the store has raised ``error``."""
+    if isinstance(error, StoreFailed):
+        return error
+    if isinstance(error, UnicodeEncodeError):
+        return KeyRefused("of the actors", f"a key is not valid Unicode: {error.reason}")
+    return StoreFailed("of the actors", describe_error(error))
+
+
+def fail_waiters(waiters: Iterable[asyncio.Future[Any]], error: BaseException) -> None:
+    """Raise ``StoreFailed`` in those of ``waiters`` that have no result, unless ``error`` is no crash."""
+    for waiter in waiters:
+        if is_crash(error) and not waiter.done():
+            waiter.set_exception(convert_failure(error))
+            waiter.exception()  # Whoever waits for it may have gone.

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
-from actors.durable.isolation import call_for_keys
+from actors._core.loops import Loops
+from actors.durable.isolation import call_for_keys, convert_failure, fail_waiters
 from actors.durable.store import Change, Store, Stored
-from actors.errors import KeyRefused, StoreFailed
+from actors.errors import StoreFailed
+from actors.log import log
 
 NOTIFICATIONS_PER_TURN = 256
 """How many actors are notified of a commit, or get their state, before the event loop runs other callbacks."""
@@ -36,27 +38,28 @@ class JournalEntry:
         marks = self.marks.values()
         return [*(mark for mark in marks if mark.state), self.change, *(mark for mark in marks if not mark.state)]
 
-    def run_callbacks(self, failure: StoreFailed | None) -> None:
+    def run_callbacks(self, failure: StoreFailed | None, loops: Loops) -> None:
         for callback in self.callbacks:
-            callback(failure)
+            try:
+                callback(failure)
+            except BaseException as error:
+                loops.absorb("commits", error)
         self.callbacks.clear()
 
 
 class Journal:
     """The changes of a system's actors on their way to the store."""
 
-    def __init__(
-        self, store: Store, create_task: Callable[[Coroutine[Any, Any, None], str], asyncio.Task[None]]
-    ) -> None:
+    def __init__(self, store: Store, loops: Loops) -> None:
         self._store = store
-        self._create_task = create_task
+        self._loops = loops
         self._queued: dict[str, JournalEntry] = {}
         self._writing: dict[str, JournalEntry] = {}
         self._loads: dict[str, asyncio.Future[Stored]] = {}
-        self._task: asyncio.Task[None] | None = None  # exists only while there are changes
-        self._loader: asyncio.Task[None] | None = None  # exists only while there are loads
+        self._task: asyncio.Task[None] | None = None  # runs only while there are changes
+        self._loader: asyncio.Task[None] | None = None  # runs only while there are loads
         self._listings: dict[str, asyncio.Future[list[str]]] = {}
-        self._lister: asyncio.Task[None] | None = None  # exists only while there are listings
+        self._lister: asyncio.Task[None] | None = None  # runs only while there are listings
         self.max_change_bytes: float = getattr(store, "max_change_bytes", math.inf)
         self.parent_change_bytes = math.inf
         """In a worker process, the ``max_change_bytes`` of the parent."""
@@ -72,9 +75,12 @@ class Journal:
 
     async def close(self) -> None:
         """Commit what is left and close the store."""
-        while tasks := [task for task in (self._task, self._loader, self._lister) if task is not None]:
+        while tasks := [task for task in (self._task, self._loader, self._lister) if task and not task.done()]:
             await asyncio.wait(tasks)
-        await self._store.close()
+        try:
+            await self._store.close()
+        except StoreFailed as failure:
+            log.warning("the store was not closed in order", error=str(failure))
 
     async def load(self, key: str) -> Stored:
         """The stored state of ``key``, after the changes of its last actor. Raises ``StoreFailed``."""
@@ -82,24 +88,24 @@ class Journal:
             await wait_for_commit(entry)
         if key not in self._loads:
             self._loads[key] = asyncio.get_running_loop().create_future()
-        if self._loader is None:
-            self._loader = self._create_task(self._run_pending_loads(), "load the state of actors")
+        if self._loader is None or self._loader.done():
+            self._loader = self._loops.start("loads", self._run_pending_loads, "load the state of actors")
         return await asyncio.shield(self._loads[key])
 
     async def _run_pending_loads(self) -> None:
-        try:
-            while self._loads:
-                loads, self._loads = self._loads, {}
+        while self._loads:
+            loads, self._loads = self._loads, {}
+            try:
                 await self._load_batch(loads)
-        finally:
-            self._loader = None
+            except BaseException as error:
+                fail_waiters(loads.values(), error)
+                raise
 
     async def _load_batch(self, loads: dict[str, asyncio.Future[Stored]]) -> None:
         states = await call_for_keys(self._store.load, list(loads), UNUSED_KEY)
         for number, (future, stored) in enumerate(zip(loads.values(), states, strict=True), 1):
             if isinstance(stored, StoreFailed):
-                future.set_exception(stored)
-                future.exception()  # Whoever waits for it may have gone.
+                fail_waiters([future], stored)
             else:
                 future.set_result(stored)
             if number % NOTIFICATIONS_PER_TURN == 0:
@@ -127,28 +133,23 @@ class Journal:
         """All keys that extend ``prefix``, which ends with a slash. Raises ``StoreFailed``."""
         if prefix not in self._listings:
             self._listings[prefix] = asyncio.get_running_loop().create_future()
-        if self._lister is None:
-            self._lister = self._create_task(self._run_pending_listings(), "list stored keys")
+        if self._lister is None or self._lister.done():
+            self._lister = self._loops.start("listings", self._run_pending_listings, "list stored keys")
         return await asyncio.shield(self._listings[prefix])
 
     async def _run_pending_listings(self) -> None:
         from actors.durable.prefix_listing import list_below_prefixes  # needed only with a shared store
 
         has_pages = hasattr(self._store, "_list_stored_keys")  # A scan would read all states between the prefixes.
-        try:
-            while self._listings:
-                listings, self._listings = self._listings, {}
-                try:
-                    keys = await list_below_prefixes(self.list_keys, list(listings), share_pages=has_pages)
-                except Exception as failure:
-                    for future in listings.values():
-                        future.set_exception(failure)
-                        future.exception()  # Whoever waits for it may have gone.
-                else:
-                    for prefix, future in listings.items():
-                        future.set_result(keys[prefix])
-        finally:
-            self._lister = None
+        while self._listings:
+            listings, self._listings = self._listings, {}
+            try:
+                keys = await list_below_prefixes(self.list_keys, list(listings), share_pages=has_pages)
+                for prefix, future in listings.items():
+                    future.set_result(keys[prefix])
+            except BaseException as error:
+                fail_waiters(listings.values(), error)
+                raise
 
     async def flush(self) -> None:
         """Wait until all changes made before are stored or lost."""
@@ -159,7 +160,7 @@ class Journal:
 
     async def drain_lost_lease(self) -> None:
         """Wait until the changes under a lease that is over are refused by the store, and expect a new lease."""
-        while self._task is not None:
+        while self._task is not None and not self._task.done():
             await asyncio.wait([self._task])
         self.lease += 1
 
@@ -176,35 +177,32 @@ class Journal:
             entry.change.add(change)
         for mark in marks:
             entry.marks[mark.key] = mark
-        if self._task is None:
-            self._task = self._create_task(self._run_pending_commits(), "commit the state of actors")
+        if self._task is None or self._task.done():
+            self._task = self._loops.start("commits", self._run_pending_commits, "commit the state of actors")
         return entry
 
     async def _run_pending_commits(self) -> None:
-        try:
-            while self._queued:
+        while self._writing or self._queued:
+            if not self._writing:  # Otherwise a crash has interrupted this batch.
                 self._writing, self._queued = self._queued, {}
-                await self._commit_batch(list(self._writing.values()))
-        finally:
-            self._task = None
+            await self._commit_batch(list(self._writing.values()))
 
     async def _commit_batch(self, entries: Sequence[JournalEntry]) -> None:
         """Commit ``entries`` together, or each by itself if that fails: the error may be in one of them."""
         failure: StoreFailed | None = None
         try:
             await self._store.commit([change for entry in entries for change in entry.list_changes()])
-        except StoreFailed as error:
-            failure = error
-        except UnicodeEncodeError as error:
-            failure = KeyRefused("of the actors", f"a key is not valid Unicode: {error.reason}")
+        except BaseException as error:
+            failure = convert_failure(error)
+            self._loops.absorb("commits", failure if isinstance(error, UnicodeEncodeError) else error)
         for number, entry in enumerate(entries, 1):
             if failure is not None and len(entries) > 1:
                 await self._commit_batch([entry])
                 continue
             del self._writing[entry.change.key]
-            entry.run_callbacks(failure)
+            entry.run_callbacks(failure, self._loops)
             if failure is not None and (later := self._queued.pop(entry.change.key, None)) is not None:
-                later.run_callbacks(failure)  # It was made on top of the change that is lost.
+                later.run_callbacks(failure, self._loops)  # It was made on top of the change that is lost.
             if number % NOTIFICATIONS_PER_TURN == 0:
                 await asyncio.sleep(0)
 

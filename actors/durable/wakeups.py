@@ -27,7 +27,7 @@ from actors.durable.key import _find_parent_process_key
 from actors.durable.schedule import Schedule
 from actors.durable.store import Change
 from actors.errors import StoreFailed
-from actors.log import log, warn_once
+from actors.log import warn_once
 from actors.supervision import Keyed
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ CALL_PREFIX = "//calls/"
 BUCKET_SECONDS = 8
 BUCKET_DIGITS = 32
 SCAN_SECONDS = 10.0
-"""The interval at which a system looks for marks."""
+"""The interval at which a system looks for marks, unless its lease is shorter."""
 FULL_SCAN_MARKS = 256
 """Up to this number of marks, reading all of them in one call is cheaper than a call for each prefix."""
 FULL_SCAN_SECONDS = 3600.0
@@ -93,6 +93,7 @@ class MarkScanner:
         self._task: asyncio.Task[None] | None = None
         self._rescan: asyncio.Future[None] = system.loop.create_future()
         self._next_full_scan = 0.0  # on the monotonic clock
+        self._scan_seconds = min(SCAN_SECONDS, system.claims.lease_seconds) if system.claims else SCAN_SECONDS
         self._grace_end = system.clock.monotonic() + SPAWN_SECONDS
 
     async def serve(self, keyed: Cell, wake: Callable[[str], object]) -> None:
@@ -102,7 +103,7 @@ class MarkScanner:
         self._request_scan()
         if self._task is None:
             self._system.clock_jumps.add_listener(self._on_clock_jump)
-            self._task = self._system.create_task(self._run_scans(), f"{self._system.name}: wake keys")
+            self._task = self._system.loops.start("wake-ups", self._run_scans, f"{self._system.name}: wake keys")
         try:
             await self._system.loop.create_future()
         finally:
@@ -123,13 +124,8 @@ class MarkScanner:
     async def _run_scans(self) -> None:
         while True:
             self._rescan = self._system.loop.create_future()
-            next_scan = self._system.clock.monotonic() + SCAN_SECONDS
-            try:
-                schedule = await self._scan_marks()
-            except StoreFailed as failure:
-                log.warning("keys with stored work are not started yet", error=str(failure))
-                schedule = Schedule()
-            await self._wake_due_keys(schedule, next_scan)
+            next_scan = self._system.clock.monotonic() + self._scan_seconds
+            await self._wake_due_keys(await self._scan_marks(), next_scan)
 
     async def _scan_marks(self) -> Schedule:
         """The state keys that are due before the next scan."""
@@ -143,7 +139,12 @@ class MarkScanner:
             marks = [mark for prefix in prefixes for mark in await self._journal.scan(prefix)]
         schedule, due_marks = Schedule(), dict[str, list[str]]()
         for mark_key, value in reversed(marks):  # The earliest mark of an actor is set last.
-            wakeup, key = _decode_wakeup(value), mark_key[len(PREFIX) + BUCKET_DIGITS + 1 :]
+            key = mark_key[len(PREFIX) + BUCKET_DIGITS + 1 :]
+            try:
+                wakeup = _decode_wakeup(value)
+            except msgspec.DecodeError as error:  # The key's actor knows the due time.
+                self._system.loops.absorb("wake-ups", error)
+                wakeup = Wakeup(now)
             due = now if wakeup.set_time > now + MAX_SKEW_SECONDS else wakeup.due
             if due <= now + SCAN_SECONDS:
                 schedule.set(key, due)

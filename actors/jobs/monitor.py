@@ -12,6 +12,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import msgpack
@@ -57,7 +58,10 @@ class JobMonitor:
             self.has_workers = True
             track_task_owners(system.loop)
             track_programs()
-            threading.Thread(target=self._sample_forever, args=(system,), name="time jobs", daemon=True).start()
+            sample = partial(self._sample_forever, system, msgpack.Unpacker())
+            threading.Thread(
+                target=system.loops.run_blocking, args=("job timing", sample), name="time jobs", daemon=True
+            ).start()
         MonitoredHandler(cell, job_seconds, self, system)
 
     def interrupt_job(self, cell: Cell) -> None:
@@ -101,8 +105,8 @@ class JobMonitor:
         with self._send_lock, suppress(OSError):  # The parent is gone.
             self._socket.sendall(msgpack.packb(report))
 
-    def _sample_forever(self, system: System) -> None:
-        requests, poller = msgpack.Unpacker(), select.poll()
+    def _sample_forever(self, system: System, requests: msgpack.Unpacker) -> None:
+        poller = select.poll()
         poller.register(self._socket, select.POLLIN)
         sampled_at = time.monotonic()
         with suppress(OSError):  # The parent is gone.

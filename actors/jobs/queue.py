@@ -199,6 +199,9 @@ class Jobs(Pool):
                 self._requeue_interrupted_job(job)
             else:
                 self._retry_or_fail_job(job, describe_error(error))
+        except BaseException as error:
+            self.context.system.loops.absorb("jobs", error)
+            self._retry_or_fail_job(job, describe_error(error))
         else:
             if record.state is JobState.RUNNING:
                 self._finish_job(job, JobState.DONE, result, supplement=supplement)

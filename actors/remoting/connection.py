@@ -8,6 +8,7 @@ import contextvars
 import ssl
 from typing import Protocol, cast
 
+from actors._core.loops import Loops
 from actors.clock import Clock, Handle
 from actors.remoting.errors import ConnectionViolation
 from actors.remoting.handshake import ClosedByPeer, Hello
@@ -39,6 +40,8 @@ class ConnectionOwner(Protocol):
     def clock(self) -> Clock: ...
     @property
     def loop(self) -> asyncio.AbstractEventLoop: ...
+    @property
+    def loops(self) -> Loops: ...
     @property
     def context(self) -> contextvars.Context: ...
     def new_session(
@@ -207,10 +210,12 @@ class NodeConnection(asyncio.Protocol):
             return
         try:
             seconds = self.session.tick(self._clock.monotonic())
+            self.send_session_output()
         except ConnectionViolation as violation:
             self.close(violation)
             return
-        self.send_session_output()
+        except BaseException as error:
+            seconds = self._owner.loops.absorb("heartbeats", error)
         if self._timer is not None:
             self._timer.cancel()
         self._timer = self._clock.call_later(seconds, self._check_timeouts)

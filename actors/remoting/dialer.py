@@ -38,7 +38,7 @@ class Dialer:
         self._attempt = 0
         self._failure: Exception | None = None
         self._connected: asyncio.Future[None] = remoting.loop.create_future()
-        self._task = remoting.system.create_task(self._keep_connected(), f"dial {address}")
+        self._task = remoting.system.loops.start("connections", self._keep_connected, f"dial {address}")
         self.address = address
         self.node = ""
         remoting.dialers[self] = None

@@ -34,6 +34,7 @@ from actors.remoting.session import ProtocolSession
 from actors.remoting.statistics import RemotingStatistics
 
 if TYPE_CHECKING:
+    from actors._core.loops import Loops
     from actors._core.runtime import Runtime
     from actors.clock import Clock
     from actors.errors import ActorError
@@ -100,6 +101,10 @@ class Remoting:
     @property
     def loop(self) -> asyncio.AbstractEventLoop:
         return self.system.loop
+
+    @property
+    def loops(self) -> Loops:
+        return self.system.loops
 
     @property
     def context(self) -> contextvars.Context:

@@ -53,7 +53,7 @@ async def run_worker_node(settings: WorkerSettings, monitor: JobMonitor | None) 
             from actors.durable.journal import Journal  # needed only with a store
             from actors.durable.parent import ParentStore
 
-            system.journal = Journal(ParentStore(system.ref(settings.store, settings.parent)), system.create_task)
+            system.journal = Journal(ParentStore(system.ref(settings.store, settings.parent)), system.loops)
             system.journal.parent_change_bytes = settings.max_change_bytes or math.inf
         if settings.setup is None:
             leading_args.set_result(())

@@ -45,7 +45,7 @@ def simulate(seed: int) -> Ledger:
         raise
     except BaseException as error:
         raise Violation(f"{type(error).__name__}: {error}") from error
-    crashed = [str(entry) for entry in logs if entry["event"] == "a task of the actor library crashed"]
+    crashed = [str(entry) for entry in logs if "of the actor library crashed" in entry["event"]]
     for failure in unhandled + crashed:
         raise Violation(failure)
     return ledger

@@ -44,7 +44,7 @@ class Handover:
     def begin(self) -> None:
         """Announce the stop. Until the system has stopped, each key moves as soon as it has an heir."""
         self._remoting.announce_leave()
-        self._system.create_task(self._keep_moving_keys(), "hand over keys")
+        self._system.loops.start("handover", self._keep_moving_keys, "hand over keys")
 
     async def wait_for_keys(self, deadline: float) -> None:
         """Wait until the keys that have an heir, and the messages that were queued for them, have left this node."""

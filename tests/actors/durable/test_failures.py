@@ -23,6 +23,8 @@ from actors import (
     System,
     Tell,
 )
+from actors._core.loops import Loops
+from actors.clock import LoopClock
 from actors.durable.journal import Journal, wait_for_commit
 from actors.durable.parent import Commit, serve_store_request
 from actors.durable.reminders import ReminderRecord
@@ -210,7 +212,9 @@ class RecordingStore(MemoryStore):
     def __init__(self):
         super().__init__(seconds=1.0)
         self.commits = []
-        self.journal = Journal(self, lambda work, name: asyncio.create_task(work))
+        self.journal = Journal(
+            self, Loops(LoopClock(asyncio.get_running_loop()), lambda work, _: asyncio.create_task(work))
+        )
 
     def apply(self, changes):
         if any(change.state == b"bad" for change in changes):
