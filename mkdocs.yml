@@ -94,6 +94,7 @@ nav:
       - Use the actor library:
           - guides/actors.md
           - guides/durable-state.md
+          - guides/actor-databases.md
           - guides/jobs.md
           - guides/actors-in-services.md
   - Concepts:

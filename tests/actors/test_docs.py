@@ -15,7 +15,7 @@ import pytest
 from actors.testing import DeterministicLoop
 
 DOCS = Path(__file__).parents[2] / "docs/guides"
-MIN_BLOCKS = {"actors.md": 10, "durable-state.md": 9, "jobs.md": 3, "actors-in-services.md": 4}
+MIN_BLOCKS = {"actors.md": 10, "durable-state.md": 9, "jobs.md": 3, "actors-in-services.md": 4, "actor-databases.md": 2}
 BLOCK = re.compile(r"^(?:<!-- (?P<where>[a-z ]+) -->\n)?```python\n(?P<code>.*?)^```$", re.MULTILINE | re.DOTALL)
 LOOPS: dict[str | None, Callable[[], asyncio.AbstractEventLoop]] = {
     None: DeterministicLoop,

@@ -46,6 +46,8 @@ SIMULATIONS = {
         Simulation("connections", "tests.apiserver.http.protocols.simulation", 50, 500, timeout_seconds=300),
         Simulation("why", "tests.diagnostics.generated.simulation", 20, 100, timeout_seconds=600),
         Simulation("operations", "tests.operations.simulation", 5, 5, timeout_seconds=3600, needs_root=True),
+        Simulation("postgres", "tests.actors.bad_days.postgres", 5, 10, timeout_seconds=1800, needs_root=True),
+        Simulation("etcd", "tests.actors.bad_days.etcd", 2, 4, timeout_seconds=1800),
         Simulation("laptop", "tests.laptop.simulation", 9, 9, timeout_seconds=3600, needs_root=True),
     )
 }

@@ -169,6 +169,7 @@ STEPS = [
     Program("node-image", "release", "python -m tests.engines --engine docker-kind", tests=("tests/engines",)),
     # One sequence on each engine, in namespaces of its own. Together they have every event.
     Program("laptop", "release", f"{SIMULATE} laptop --seeds 3"),
+    Program("bad-days", "release", f"{SIMULATE} postgres etcd --seeds 1"),
     *(replace(NIGHTLY[group], blocks_release=True) for group in ("upgrades", "etcd", "manual")),
     *(replace(NIGHTLY[group], blocks_release=True, serial=True) for group in ("members", "recovery", "confinement")),
     NIGHTLY["calls"],
