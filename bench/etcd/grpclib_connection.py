@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 from grpclib.client import Channel
 from grpclib.const import Cardinality
 from grpclib.encoding.base import CodecBase
+from grpclib.exceptions import GRPCError
 
 from orchestrator.http.grpc_client import MAX_STREAM_ID, MESSAGE_PREFIX_BYTES, OK, GrpcCall
 
@@ -25,20 +26,23 @@ class BytesCodec(CodecBase):
 
 
 class GrpclibConnection:
-    max_streams = MAX_STREAM_ID
+    max_streams, is_draining = MAX_STREAM_ID, False
 
     def __init__(self, url: str) -> None:
         self._channel = Channel(urlsplit(url).hostname, urlsplit(url).port, codec=BytesCodec())
 
     async def call_all(self, method: str, requests: Sequence[bytes], token: str, seconds: float) -> list[GrpcCall]:
         if len(requests) == 1:
-            return [await self._call(method, requests[0])]
+            try:
+                return [await self._call(method, requests[0])]
+            except GRPCError as error:
+                return [GrpcCall(method, "", b"", lambda: None, status=error.status.value, reason=error.message or "")]
         return await asyncio.gather(*(self._call(method, request) for request in requests))
 
     async def _call(self, method: str, request: bytes) -> GrpcCall:
         async with self._channel.request(method, Cardinality.UNARY_UNARY, bytes, bytes) as stream:
             await stream.send_message(request, end=True)
-            received = bytes(MESSAGE_PREFIX_BYTES) + (await stream.recv_message() or b"")
+            received = bytearray(MESSAGE_PREFIX_BYTES) + (await stream.recv_message() or b"")
         return GrpcCall(method, "", b"", lambda: None, received=received, status=OK)
 
     async def stream_responses(
@@ -61,8 +65,11 @@ class GrpclibConnection:
             receiver.cancel()
             await asyncio.gather(receiver, return_exceptions=True)
 
-    def drain(self) -> None:
+    def close(self) -> None:
+        self.is_draining = True
         self._channel.close()
+
+    drain = close
 
 
 async def open_grpc_connection(url: str, build_tls_context: object) -> GrpclibConnection:

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
+import httptools
 import orjson
 import yaml
 
@@ -23,7 +24,6 @@ from orchestrator.bench.cell import BenchmarkCell
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.measure import measure_cell
 from orchestrator.cluster.host.loop import create_event_loop
-from orchestrator.http.http1_client import Http1ClientConnection
 from tests.oracle.record import TOKEN
 from tests.store.etcd import run_etcd
 
@@ -97,6 +97,29 @@ def measure_daemons(cluster: DaemonCluster, pods: int) -> dict[str, Sample]:
     return samples
 
 
+class LoadConnection(asyncio.Protocol):
+    """Carries one HTTP/1.1 request at a time."""
+
+    def connection_made(self, transport: Any) -> None:
+        self.transport = transport
+        self._parser = httptools.HttpResponseParser(self)
+
+    def send(self, request: bytes) -> asyncio.Future[bytes]:
+        self._body = b""
+        self._response: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+        self.transport.write(request)
+        return self._response
+
+    def data_received(self, data: bytes) -> None:
+        self._parser.feed_data(data)
+
+    def on_body(self, body: bytes) -> None:
+        self._body += body
+
+    def on_message_complete(self) -> None:
+        self._response.set_result(self._body)
+
+
 class LoadClient:
     """Sends prepared requests. It needs little of the CPU time that the daemons and etcd compete for."""
 
@@ -110,11 +133,11 @@ class LoadClient:
 
     def close(self) -> None:
         for connection in self._connections:
-            connection.close()
+            connection.transport.abort()
 
-    async def _connect(self, server: ApiServerUnderLoad) -> Http1ClientConnection:
+    async def _connect(self, server: ApiServerUnderLoad) -> LoadConnection:
         loop, port = asyncio.get_running_loop(), urlsplit(server.url).port or 443
-        return (await loop.create_connection(Http1ClientConnection, "127.0.0.1", port, ssl=server.context))[1]
+        return (await loop.create_connection(LoadConnection, "127.0.0.1", port, ssl=server.context))[1]
 
     async def _spread_requests(self, requests: list[bytes]) -> None:
         async def send_share(number: int) -> None:

@@ -9,10 +9,9 @@
 | ``spdy`` | the framing of exec, attach and port-forward |
 | ``limits/`` | the limits of all servers on connections, request heads and slow clients |
 | ``server``, ``http2/`` | a server for HTTP/1.1 and HTTP/2 on the same port; HTTP/2 itself |
-| ``http1_server``, ``http1_client`` | a minimal HTTP/1.1 server and client on httptools |
+| ``http1_server`` | a minimal HTTP/1.1 server on httptools |
 | ``grpc_client`` | a minimal gRPC client for the etcd backend |
 
 The proxies are in the API server (``proxy`` subresources, aggregated APIs) and in the routers of Ingresses and
-Gateways. The API server and the kubelet's ``cri`` runtime speak SPDY. The store uses the httptools modules for the etcd
-API and the etcd backend.
+Gateways. The API server and the kubelet's ``cri`` runtime speak SPDY. The store uses ``http1_server`` for the etcd API.
 """

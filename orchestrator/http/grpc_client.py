@@ -10,13 +10,12 @@ import ssl
 import struct
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import cast
 from urllib.parse import unquote, urlsplit
 
 import hpack
 
-from orchestrator.http.http1_client import RequestNotSent, get_connect_seconds
 from orchestrator.http.http2.errors import REFUSED_STREAM
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -32,12 +31,21 @@ MAX_FRAME_BYTES = 16_384
 MAX_HEADER_BYTES = 65_536
 DEFAULT_WINDOW_BYTES = 65_535
 WINDOW_BYTES = 4 << 20
-"""The most unread data of one call, and thus the limit for the response to a unary call."""
+"""The most unread data of a streaming call."""
 MAX_STREAM_ID = 2**31 - 1
+CONNECT_SECONDS = 2.0
+TLS_CONNECT_SECONDS = 8.0
+"""The kernel accepts a connection, but a handshake needs CPU time in both processes, which may be busy."""
 
 OK, UNAVAILABLE = 0, 14
 NOT_PROCESSED = -1
 """The status of a call that was not sent, or that the server has declined to begin."""
+NOT_GRPC = "expected gRPC over HTTP/2"
+"""Begins the reason if another kind of server has responded."""
+
+
+class RequestNotSent(Exception):
+    """No connection could be made, or the server takes no requests. The request has had no effect."""
 
 
 @dataclass(slots=True)
@@ -53,13 +61,14 @@ class GrpcCall:
     stream: int = 0
     window_change: int = 0
     """The send window minus the server's initial window, which can change during the call."""
-    received: bytes = b""
+    received: bytearray = field(default_factory=bytearray)
+    unacknowledged_bytes: int = 0
     status: int | None = None
     reason: str = ""
 
     @property
     def response(self) -> bytes:
-        return self.received[MESSAGE_PREFIX_BYTES:]
+        return bytes(self.received[MESSAGE_PREFIX_BYTES:])
 
 
 class HeaderCodec:
@@ -109,7 +118,7 @@ class GrpcConnection(asyncio.Protocol):
         self.max_streams = 0
         """The server's limit on concurrent calls."""
         self._has_settings = False
-        self._is_draining = False
+        self.is_draining = False
         self._send_window = self._initial_window = DEFAULT_WINDOW_BYTES
         self._unacknowledged_bytes = 0
         self._partial_frame = self._header_block = b""
@@ -146,17 +155,14 @@ class GrpcConnection(asyncio.Protocol):
         call = GrpcCall(method, token, _prefix_message(request), changed.set, is_streaming=True)
         self._unsent_calls.append(call)
         self._send_calls()
-        read_bytes = 0
         while call.status is None or call.received:
             await changed.wait()
             changed.clear()
             buffer += call.received
-            read_bytes += len(call.received)
-            call.received = b""
-            if read_bytes >= WINDOW_BYTES // 2:
-                self._queue_frame(WINDOW_UPDATE, 0, call.stream, read_bytes.to_bytes(4))
+            self._acknowledge_data(call, len(call.received))
+            call.received.clear()
+            if self._output:
                 self._send_calls()
-                read_bytes = 0
             if messages := _take_messages(buffer):
                 yield messages
             elif buffer:
@@ -165,7 +171,7 @@ class GrpcConnection(asyncio.Protocol):
 
     def drain(self, reason: str = "the connection is being closed") -> None:
         """End the streaming calls, begin no further call, and close when the unary calls have ended."""
-        self._is_draining = True
+        self.is_draining = True
         for call in list(self._calls_by_stream.values()):
             if call.is_streaming:
                 self._end_call(call, UNAVAILABLE, reason)
@@ -202,7 +208,7 @@ class GrpcConnection(asyncio.Protocol):
                 self._handle_frame(length_and_kind & 0xFF, flags, stream & MAX_STREAM_ID, data[end - length : end])
                 offset = end
         except (ValueError, IndexError, struct.error, hpack.HPACKError) as error:
-            self.close(f"expected gRPC over HTTP/2: {error}")
+            self.close(f"{NOT_GRPC}: {error}")
         self._partial_frame = data[offset:]
         if self._unacknowledged_bytes >= WINDOW_BYTES // 2:
             self._queue_frame(WINDOW_UPDATE, 0, 0, self._unacknowledged_bytes.to_bytes(4))
@@ -221,17 +227,17 @@ class GrpcConnection(asyncio.Protocol):
         output, self._output = self._output, []
         if self._transport.is_closing():
             return
-        if self._is_draining and not self._calls_by_stream:
+        if self.is_draining and not self._calls_by_stream:
             self._transport.abort()
         elif output:
             self._transport.write(b"".join(output))
-        if self._next_stream > MAX_STREAM_ID and not self._is_draining:
+        if self._next_stream > MAX_STREAM_ID and not self.is_draining:
             self.drain("the connection has used all stream identifiers")
 
     def _queue_call(self, call: GrpcCall) -> bool:
         """Queue the frames of a call. Returns False if the rest of the call must wait for the server."""
         if not call.stream:
-            if self._is_draining or self._next_stream > MAX_STREAM_ID:
+            if self.is_draining or self._next_stream > MAX_STREAM_ID:
                 self._end_call(call, NOT_PROCESSED, "the connection is being closed")
                 return True
             if len(self._calls_by_stream) >= self.max_streams:
@@ -281,9 +287,17 @@ class GrpcConnection(asyncio.Protocol):
             payload = _strip_padding(payload)
         call.received += payload
         if flags & END_STREAM:
-            self._end_call(call, UNAVAILABLE, "the response has no gRPC status")
+            self._end_call(call, UNAVAILABLE, f"{NOT_GRPC}: the response has no gRPC status")
         elif call.is_streaming:
             call.notify()
+        else:
+            self._acknowledge_data(call, len(payload))
+
+    def _acknowledge_data(self, call: GrpcCall, size: int) -> None:
+        call.unacknowledged_bytes += size
+        if call.unacknowledged_bytes >= WINDOW_BYTES // 2:
+            self._queue_frame(WINDOW_UPDATE, 0, call.stream, call.unacknowledged_bytes.to_bytes(4))
+            call.unacknowledged_bytes = 0
 
     def _handle_headers(self, call: GrpcCall | None, kind: int, flags: int, payload: bytes) -> None:
         if kind == HEADERS:
@@ -298,7 +312,8 @@ class GrpcConnection(asyncio.Protocol):
             headers = self._headers.decode_response(self._header_block)
             if call is not None and self._headers_end_stream:
                 status = int(headers.get("grpc-status", UNAVAILABLE))
-                self._end_call(call, status, unquote(headers.get("grpc-message", str(headers))) if status else "")
+                reason = status and (headers.get("grpc-message") or f"{NOT_GRPC}: found {headers}")
+                self._end_call(call, status, unquote(reason) if reason else "")
 
     def _handle_connection_frame(self, kind: int, flags: int, payload: bytes) -> None:
         if kind == WINDOW_UPDATE:
@@ -333,12 +348,14 @@ async def open_grpc_connection(url: str, build_tls_context: Callable[[], ssl.SSL
     """Raises ``RequestNotSent``. If the server does not speak HTTP/2, the first call fails."""
     address, tls = urlsplit(url), None
     connection = GrpcConnection(HeaderCodec(address.scheme, address.netloc))
+    if address.path.strip("/"):  # The root may belong to another server.
+        raise RequestNotSent(f"{NOT_GRPC}, whose addresses have no path: found {url}")
     try:
         if address.scheme == "https":
             tls = build_tls_context()
             tls.set_alpn_protocols(["h2", "http/1.1"])  # Without a common protocol, a server may end the handshake.
         host, port = address.hostname or "", address.port or (443 if tls else 80)
-        async with asyncio.timeout(get_connect_seconds(url)):
+        async with asyncio.timeout(TLS_CONNECT_SECONDS if tls else CONNECT_SECONDS):
             await asyncio.get_running_loop().create_connection(lambda: connection, host, port, ssl=tls)
     except (OSError, ValueError) as error:
         raise RequestNotSent(f"cannot connect to {url}: {error!r}") from error

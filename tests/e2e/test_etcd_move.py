@@ -13,7 +13,6 @@ from pathlib import Path
 import pytest
 
 from orchestrator.cli.main import main
-from orchestrator.store.etcd_backend.encoding import encode_key
 from orchestrator.store.etcd_backend.moving import EtcdMove
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import COMMAND, CommandFailed, run_command
@@ -21,7 +20,7 @@ from tests.e2e.joining import wait_for_output
 from tests.e2e.members import Members
 from tests.e2e.releases import extract_release, run_python
 from tests.store.etcd import run_etcd
-from tests.store.etcd_stores import call_etcd
+from tests.store.etcd_stores import call_etcd, encode_key
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 UP = ("up", "--detach", "--runtime", "simulated", "--listen", "127.0.0.1:0")

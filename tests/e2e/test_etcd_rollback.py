@@ -18,11 +18,10 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CONFIGMAPS, NAMESPACES, PODS
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.runtime import ClusterRuntime
-from orchestrator.store.etcd_backend.encoding import encode_key
 from tests.e2e.joining import wait_for_output
 from tests.e2e.members import Members
 from tests.store.etcd import find_etcd_binary, run_etcd_cluster
-from tests.store.etcd_stores import call_etcd
+from tests.store.etcd_stores import call_etcd, encode_key
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.real_loop]

@@ -32,6 +32,7 @@ from orchestrator.client.protocol import Identity, Options, PatchType, Request, 
 from orchestrator.http.grpc_client import GrpcCall, GrpcConnection, HeaderCodec, _take_messages
 from orchestrator.http.spdy import SpdyConnection, SpdyError
 from orchestrator.store.etcd_backend import messages
+from orchestrator.store.etcd_backend.wire import decode_response
 from tests.fuzz import seeds
 
 KINDS = ResourceCatalog(load_schema())
@@ -150,7 +151,7 @@ def fuzz_grpc(data):
     assert calls[0].status is not None
     for message in (data, calls[1].response, *_take_messages(bytearray(calls[0].received))):
         with suppress(messages.MalformedMessage):
-            assert isinstance(messages.decode_revision(message), int)
+            assert isinstance(decode_response(messages.TXN.response, message)["header"]["revision"], int)
         with suppress(messages.MalformedMessage):
             assert isinstance(messages.decode_write_revision(message), int | None)
         with suppress(messages.MalformedMessage):

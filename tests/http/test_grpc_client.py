@@ -109,6 +109,19 @@ async def test_a_connection_closes_after_its_last_stream_identifier(monkeypatch)
     assert server.is_aborted
 
 
+async def test_the_response_to_a_call_may_be_larger_than_the_window(monkeypatch):
+    monkeypatch.setattr(grpc_client, "WINDOW_BYTES", 10_000)
+    server = Server()
+    calls = await server.start_calls(b"one")
+    server.h2.send_headers(1, [(":status", "200")])
+    for chunk in [(100_000).to_bytes(5), *[bytes(5000)] * 20]:
+        server.h2.send_data(1, chunk)
+        server.flush()
+    server.h2.send_headers(1, [("grpc-status", "0")], end_stream=True)
+    server.flush()
+    assert [call.response for call in await calls] == [bytes(100_000)]
+
+
 async def test_a_streamed_response_may_be_larger_than_the_window(monkeypatch):
     monkeypatch.setattr(grpc_client, "WINDOW_BYTES", 10_000)
     server = Server()

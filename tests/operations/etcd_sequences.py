@@ -27,12 +27,11 @@ from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.cluster.members.state_file import read_member_state
 from orchestrator.daemon.encryption_key import read_key_record
-from orchestrator.store.etcd_backend.encoding import encode_key
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.joining import wait_for_output
 from tests.e2e.members import SECONDS, Members
 from tests.store.etcd import run_etcd
-from tests.store.etcd_stores import call_etcd
+from tests.store.etcd_stores import call_etcd, encode_key
 from tests.support.polling import block_until
 
 STEPS = 8

@@ -45,6 +45,7 @@ class RunningStore:
     system: System
     store: Ref[Any]
     restart: Callable[[], Awaitable[None]]
+    url: str = ""
 
 
 class Subscriber(Actor):

@@ -5,6 +5,7 @@ from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.store import Store
 from tests.store.etcd import run_etcd
+from tests.store.grpc_bridge import run_bridge
 
 
 @pytest.fixture
@@ -21,7 +22,13 @@ async def gateway_url():
         yield await gateway.ask(GetGatewayUrl())
 
 
-@pytest.fixture(params=["gateway", pytest.param("etcd", marks=pytest.mark.e2e)])
-def url(request, gateway_url):
-    """The URL of an empty server with etcd's API."""
+@pytest.fixture
+async def bridge_url(gateway_url):
+    async with run_bridge(gateway_url) as url:
+        yield url
+
+
+@pytest.fixture(params=["bridge", pytest.param("etcd", marks=pytest.mark.e2e)])
+def url(request, bridge_url):
+    """The URL of an empty server with etcd's gRPC API."""
     return request.getfixturevalue(f"{request.param}_url")

@@ -13,8 +13,8 @@ import msgpack
 import pytest
 
 from actors import Refused, System, child
-from orchestrator.store.etcd_api.server import GetGatewayUrl
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdUnavailable
+from orchestrator.store.etcd_backend.messages import LEASE_GRANT
 from orchestrator.store.etcd_backend.store import EtcdStore
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import (
@@ -113,7 +113,7 @@ async def test_of_two_concurrent_creations_one_succeeds_at_its_own_revision() ->
 @pytest.mark.real_loop
 async def test_a_progress_frame_does_not_pass_events_that_wait_for_a_write() -> None:
     async with store_over_gateway() as running:
-        actor = EtcdStore([await running.system.ref("gateway").ask(GetGatewayUrl())])
+        actor = EtcdStore([running.url])
         store, stream = await running.system.spawn(child(lambda: actor, name="second")), await subscribe(running)
         await write(running, put("a/1"))
         watch = await store.ask(Watch(stream.ref, prefix="a/"))
@@ -129,7 +129,7 @@ async def test_two_stores_over_one_etcd_see_each_others_writes() -> None:
     async with store_over_gateway() as running:
         other = RunningStore(running.system, running.store, running.restart)
         first = running.store
-        url = await running.system.ref("gateway").ask(GetGatewayUrl())
+        url = running.url
         other.store = await running.system.spawn(child(lambda: EtcdStore([url]), name="second"))
         await write(running, put("a/1"))
         assert await list_keys(other) == ["a/1"]
@@ -184,14 +184,14 @@ async def test_a_transaction_compares_values_and_is_retried_safely() -> None:
 
 
 @pytest.mark.real_loop
-async def test_an_etcd_that_is_not_there_is_said_to_be_unavailable() -> None:
+async def test_requests_fail_while_a_proxy_cannot_reach_etcd() -> None:
     async with store_over_gateway() as running:
         await a_watch_sees_every_change_once_in_order(running)
         await running.system.stop_actor(running.system.ref("gateway"))
-        for request in (Batch([put("a/1")]), Get(["a/1"])):
+        for request, code in ((Batch([put("a/1")]), "unknown"), (Get(["a/1"]), "unavailable")):
             with pytest.raises(Refused) as caught:
                 await running.store.ask(request, timeout=30)
-            assert caught.value.code == "unavailable"
+            assert caught.value.code == code
 
 
 @pytest.mark.real_loop
@@ -199,14 +199,14 @@ async def test_a_store_whose_first_lease_grant_fails_takes_writes_that_may_be_re
     class FailingFirstGrant(EtcdClient):
         failed = False
 
-        async def call(self, path, body, **options):
-            if path == "lease/grant" and not self.failed:
+        async def call(self, method, body, **options):
+            if method is LEASE_GRANT and not self.failed:
                 self.failed = True
                 raise EtcdUnavailable("no leader")
-            return await super().call(path, body, **options)
+            return await super().call(method, body, **options)
 
     async with store_over_gateway() as made:
-        url = await made.system.ref("gateway").ask(GetGatewayUrl())
+        url = made.url
         store = EtcdStore([url])
         store._client = FailingFirstGrant([url])
         ref = await made.system.spawn(child(lambda: store, name="second"))

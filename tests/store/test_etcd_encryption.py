@@ -1,6 +1,7 @@
 """Encrypted Secrets in a real etcd, and in Podium's own gateway."""
 
 import json
+from base64 import b64decode
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,6 @@ from orchestrator.cluster.members.encryption import ENCRYPTION, EncryptionGate, 
 from orchestrator.cluster.members.etcd_group import GROUP, Group
 from orchestrator.store.etcd_backend.batches import EtcdBatchWriter
 from orchestrator.store.etcd_backend.client import EtcdClient
-from orchestrator.store.etcd_backend.encoding import encode_key, read_kv_bytes
 from orchestrator.store.etcd_backend.encryption import EncryptionRecord, GetKeysInUse, read_key_name
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.etcd_backend.store import EtcdStore
@@ -19,7 +19,7 @@ from orchestrator.store.log.encryption import rotate_keys
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Get, Txn
 from orchestrator.store.store import Store
-from tests.store.etcd_stores import call_etcd, put, start_store
+from tests.store.etcd_stores import call_etcd, encode_key, put, start_store
 from tests.support.archives import extract_archive
 
 SECRET = "core/secrets/default/a"
@@ -44,7 +44,7 @@ async def test_each_kind_of_write_is_encrypted_and_each_reply_is_decrypted(url, 
         await use_new_key(store, tmp_path / "keys")
         for change in Change(SECRET, (b"password", b"old"), 0), Change(SECRET, (None, b"new")):
             await store.ask(build_request([change]))
-            assert b"password" not in read_kv_bytes(await read_stored(url))
+            assert b"password" not in b64decode((await read_stored(url))["value"])
         [value] = (await store.ask(Get([SECRET]))).values
         assert value.parts == (b"password", b"new")
         assert (await store.ask(build_request([Change(SECRET, None)]))).results[0].previous == value
@@ -61,7 +61,7 @@ async def test_a_store_needs_only_the_current_key_and_never_generates_one(url, t
             previous, name = name, await use_new_key(store, keys)
             assert await store.ask(GetKeysInUse()) == {previous, name}
             await rewrite_secrets(store)
-            assert read_key_name(read_kv_bytes(await read_stored(url))) == name
+            assert read_key_name(b64decode((await read_stored(url))["value"])) == name
     keys.write_text(keys.read_text().split()[0])
     async with start_store(url, key_file=keys) as store:
         assert (await store.ask(Get([SECRET]))).values[0].parts == (b"value",)
@@ -91,7 +91,7 @@ async def test_a_value_is_not_decrypted_under_another_name(url, tmp_path):
         await put(store, SECRET)
         stored = await read_stored(url)
         await call_etcd(url, "kv/put", {"key": encode_key(f"podium/{SECRET}2"), "value": stored["value"]})
-        assert (await store.ask(Get([f"{SECRET}2"]))).values[0].parts == (read_kv_bytes(stored),)
+        assert (await store.ask(Get([f"{SECRET}2"]))).values[0].parts == (b64decode(stored["value"]),)
 
 
 async def test_a_key_is_used_only_when_every_member_holds_it(tmp_path):
@@ -131,7 +131,7 @@ async def test_the_key_in_a_released_record_opens_its_secrets_and_is_retired_by_
     extract_archive(RELEASED, tmp_path)
     for entry in json.loads((tmp_path / "etcd.json").read_text()):
         await call_etcd(url, "kv/put", entry)
-    keys, old = tmp_path / "keys", read_key_name(read_kv_bytes(await read_stored(url)))
+    keys, old = tmp_path / "keys", read_key_name(b64decode((await read_stored(url))["value"]))
     async with System() as system:
         store = await system.spawn(child(lambda: EtcdStore([url], key_file=keys), name="store"))
         await system.spawn(child(EncryptionGate, store, 0, keys, name="gate"))

@@ -5,7 +5,6 @@ import asyncio
 import pytest
 
 from actors import Refused, child
-from orchestrator.store.etcd_api.server import GetGatewayUrl
 from orchestrator.store.etcd_backend import loading
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown
 from orchestrator.store.etcd_backend.loading import MAX_PAGE_KEYS, PAGE_BYTES, PAGE_SECONDS, Page
@@ -44,7 +43,7 @@ async def test_a_page_that_takes_too_long_is_read_in_smaller_pages(monkeypatch):
         await write(running, *(put(f"a/{number}") for number in range(9)))
         await running.store.ask(Compact(9))
         monkeypatch.setattr(EtcdClient, "call", fail_large_pages)
-        url = await running.system.ref("gateway").ask(GetGatewayUrl())
+        url = running.url
         store = await running.system.spawn(child(lambda: EtcdStore([url], report_progress=lines.append), name="new"))
         assert await store.ask(Range("")) == await running.store.ask(Range(""))
         assert lines[-1] == "reading etcd: 9 of 9 keys, 0 MB"
@@ -72,6 +71,6 @@ async def test_a_history_that_takes_too_long_is_left_out(monkeypatch):
             await list_keys(running, revision=1)
 
 
-@pytest.mark.parametrize(("entries", "restored"), [({"raftIndex": "4"}, 996), ({"raftIndex": "1200"}, 0), ({}, 0)])
+@pytest.mark.parametrize(("entries", "restored"), [({"raftIndex": 4}, 996), ({"raftIndex": 1200}, 0), ({}, 0)])
 def test_more_revisions_than_log_entries_show_a_restore(entries, restored):
-    assert find_restored_revision({"header": {"revision": "1001"}, **entries}) == restored
+    assert find_restored_revision({"header": {"revision": 1001}, **entries}) == restored

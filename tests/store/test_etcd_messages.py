@@ -3,8 +3,9 @@
 import pytest
 
 from orchestrator.store.etcd_backend.messages import (
+    LEASE_TIME_TO_LIVE,
+    TXN,
     KeyValue,
-    MalformedMessage,
     WatchEvent,
     decode_watch_responses,
     decode_write_revision,
@@ -12,6 +13,7 @@ from orchestrator.store.etcd_backend.messages import (
 )
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.etcd_backend.txn_building import encode_expected_change
+from orchestrator.store.etcd_backend.wire import MalformedMessage, decode_response, encode_message
 from orchestrator.store.protocol import Change, Value
 
 
@@ -47,6 +49,18 @@ def test_the_events_of_consecutive_responses_are_merged():
     assert decode_watch_responses(list(responses)).events == expected
 
 
+@pytest.mark.parametrize("lease", [0, -1, 2**62])
+def test_the_short_request_is_the_transaction_that_the_schema_gives(lease):
+    compare, put = {"target": "MOD", "key": b"a", "mod_revision": 400}, {"key": b"a", "value": b"", "lease": lease}
+    txn = {"compare": [compare], "success": [{"request_put": put}]}
+    assert encode_message(TXN.request, txn, 100) == encode_conditional_write(b"a", 300, b"", lease)
+    assert decode_response(TXN.request, encode_conditional_write(b"a", 300, b"", lease), 100) == txn
+
+
+def test_an_expired_lease_has_a_negative_time_to_live():
+    assert decode_response(LEASE_TIME_TO_LIVE.response, bytes.fromhex("18 ffffffffffffffffff01")) == {"TTL": -1}
+
+
 def test_a_negative_lease_takes_ten_bytes():
     assert encode_conditional_write(b"a", 0, b"", -1).endswith(bytes.fromhex("18 ffffffffffffffffff01"))
 
@@ -54,7 +68,7 @@ def test_a_negative_lease_takes_ten_bytes():
 @pytest.mark.parametrize(
     ("expect", "request_hex"), [(6, "0a07 1002 1a0161 3007 1205 1a03 0a0161"), (5, ""), (None, "")]
 )
-def test_only_a_change_that_expects_the_known_value_is_sent_by_grpc(expect, request_hex):
+def test_only_a_change_that_expects_the_known_value_has_a_short_request(expect, request_hex):
     encoded = encode_expected_change(Change("a", None, expect), Value("a", (b"",), 6, 6, 1), "", 0)
     assert encoded == (bytes.fromhex(request_hex) or None)
 

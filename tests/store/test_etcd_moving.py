@@ -6,7 +6,6 @@ from msgspec.structs import replace
 from actors import Refused
 from orchestrator.store.commands import GrantLeaseCommand, WriteCommand
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdRefused
-from orchestrator.store.etcd_backend.encoding import encode_key
 from orchestrator.store.etcd_backend.moving import EtcdMove, MoveRecord
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.mvcc.machine import StateMachine
@@ -14,6 +13,7 @@ from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Compact, R
 from tests.store.etcd_stores import (
     call_etcd,
     enable_authentication,
+    encode_key,
     list_keys,
     put,
     read_start_failure,
@@ -113,28 +113,26 @@ async def write_record(url, **fields):
         pytest.param({"is_copied": True, "moved_members": {0}}, 6, 0, id="complete move"),
     ],
 )
-async def test_a_log_is_copied_only_if_the_move_needs_it(gateway_url, fields, index, copied_keys):
-    await write_record(gateway_url, **fields)
-    await contribute(gateway_url, ["a", "move"], index=index)
-    assert (
-        len((await call_etcd(gateway_url, "kv/range", {"key": encode_key("podium/a")})).get("kvs", [])) == copied_keys
-    )
+async def test_a_log_is_copied_only_if_the_move_needs_it(bridge_url, fields, index, copied_keys):
+    await write_record(bridge_url, **fields)
+    await contribute(bridge_url, ["a", "move"], index=index)
+    assert len((await call_etcd(bridge_url, "kv/range", {"key": encode_key("podium/a")})).get("kvs", [])) == copied_keys
 
 
 @pytest.mark.parametrize(
     ("fields", "reason"),
     [({}, "repeat `podium"), ({"moved_members": {0}}, "is incomplete"), ({"is_undone": True}, "has gone back")],
 )
-async def test_no_store_starts_after_an_interrupted_or_undone_move(gateway_url, fields, reason):
-    await write_record(gateway_url, **fields)
-    assert reason in await read_start_failure(gateway_url, EtcdSettings())
+async def test_no_store_starts_after_an_interrupted_or_undone_move(bridge_url, fields, reason):
+    await write_record(bridge_url, **fields)
+    assert reason in await read_start_failure(bridge_url, EtcdSettings())
 
 
-async def test_keys_are_copied_in_groups_and_keep_their_leases(gateway_url):
-    machine, client, lines = StateMachine(), EtcdClient([gateway_url]), []
+async def test_keys_are_copied_in_groups_and_keep_their_leases(bridge_url):
+    machine, client, lines = StateMachine(), EtcdClient([bridge_url]), []
     machine.apply(GrantLeaseCommand(0, 60_000, 5))
     machine.apply(WriteCommand(0, [Change("a", (bytes(512 << 10),)), Change("b", (b"",), lease=5)]))
     await EtcdMove(client).contribute_log(RECORD, machine, lines.append)
     await client.close()
     assert lines == ["copying: 1 of 2 keys", "copying: 2 of 2 keys"]
-    assert "lease" in (await call_etcd(gateway_url, "kv/range", {"key": encode_key("podium/b")}))["kvs"][0]
+    assert "lease" in (await call_etcd(bridge_url, "kv/range", {"key": encode_key("podium/b")}))["kvs"][0]

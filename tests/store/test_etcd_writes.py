@@ -8,7 +8,6 @@ from actors import System
 from orchestrator.store.etcd_backend.batches import EtcdBatchWriter
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdCompacted, EtcdRefused
 from orchestrator.store.etcd_backend.compaction import EtcdCompactor
-from orchestrator.store.etcd_backend.encoding import encode_key
 from orchestrator.store.etcd_backend.messages import KeyValue, WatchEvent
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.etcd_backend.rollback import EtcdRolledBack, RollbackRecord, verify_history
@@ -31,7 +30,7 @@ from orchestrator.store.protocol import (
     Watch,
 )
 from tests.store.conformance import error_code, subscribe
-from tests.store.etcd_stores import call_etcd, put, start_etcd_store, start_store
+from tests.store.etcd_stores import call_etcd, encode_key, put, start_etcd_store, start_store
 
 pytestmark = pytest.mark.real_loop
 CHANGES = [
@@ -82,13 +81,13 @@ async def test_changes_and_compares_have_the_results_of_the_built_in_store(clien
         assert isinstance(request, Batch) or reply.succeeded == expected.succeeded, request
 
 
-async def test_the_refusals_of_etcd_reach_the_client(gateway_url):
+async def test_the_refusals_of_etcd_reach_the_client(bridge_url):
     change, revision = Change("a", (b"",)), Compare("", CompareTarget.REVISION, CompareRelation.EQUAL, 0)
-    async with start_store(gateway_url) as store:
+    async with start_store(bridge_url) as store:
         for request in (Txn([revision], []), Txn([], [Change("\U0010ffff", (b"",))])):
             assert await error_code(store.ask(request)) == "invalid"
         await put(store, "a")
-        await call_etcd(gateway_url, "podium/quota", {"quota_bytes": 1})
+        await call_etcd(bridge_url, "podium/quota", {"quota_bytes": 1})
         for request in (Batch([change]), Txn([], [change])):
             assert (await store.ask(request)).results[0].outcome is ChangeOutcome.NO_SPACE
 
@@ -102,22 +101,22 @@ async def test_a_client_sees_only_its_leases_and_their_keys(url):
         assert await error_code(store.ask(LeaseStatus(78))) == "lease"
 
 
-async def test_no_watch_resumes_from_before_a_rollback(gateway_url):
+async def test_no_watch_resumes_from_before_a_rollback(bridge_url):
     for key in ("podium/a", "podium/b"):
-        await call_etcd(gateway_url, "kv/put", {"key": encode_key(key)})
-    async with start_store(gateway_url, rollback=RollbackRecord(is_pending=True)) as store:
+        await call_etcd(bridge_url, "kv/put", {"key": encode_key(key)})
+    async with start_store(bridge_url, rollback=RollbackRecord(is_pending=True)) as store:
         assert await error_code(store.ask(Watch(store, revision=1))) == "compacted"
         assert (await store.ask(GetChangesSince(1))).through == 2
 
 
-async def test_a_mirror_with_another_history_than_etcd_is_detected(client):
+async def test_a_mirror_with_another_history_than_etcd_is_detected(client, url):
     async def verify(*keys):
         mirror = EtcdMirror("p/")
         mirror.apply([WatchEvent(KeyValue(key, number, number, 1)) for number, key in enumerate(keys, 2)], 0)
         await verify_history(client, mirror, "p/")
 
     for key in ("p/a", "p/b"):
-        await client.call("kv/put", {"key": encode_key(key)})
+        await call_etcd(url, "kv/put", {"key": encode_key(key)})
     await verify(b"p/a", b"p/b")
     for keys in ([b"p/b", b"p/a"], [b"other", b"p/b"], [b"p/a", b"p/b", b"other"]):
         with pytest.raises(EtcdRolledBack):
@@ -136,9 +135,9 @@ async def test_a_refused_compaction_is_a_failure(client):
     assert compactor.has_failed
 
 
-async def test_a_watch_sees_the_writes_of_another_store(gateway_url):
-    async with System() as system, start_etcd_store(gateway_url, system) as running:
+async def test_a_watch_sees_the_writes_of_another_store(bridge_url):
+    async with System() as system, start_etcd_store(bridge_url, system) as running:
         stream = await subscribe(running)
         await running.store.ask(Watch(stream.ref))
-        await call_etcd(gateway_url, "kv/put", {"key": encode_key("podium/a")})
+        await call_etcd(bridge_url, "kv/put", {"key": encode_key("podium/a")})
         assert await stream.events(1) == [("created", "a", 1)]

@@ -12,7 +12,8 @@ from orchestrator.client.nodes.joining import AdmissionRequest, format_applicant
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown, EtcdRefused, EtcdUnavailable
-from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX, encode_key
+from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX
+from orchestrator.store.etcd_backend.messages import LEASE_GRANT, TXN
 from orchestrator.version import __version__
 
 PROOF_SECONDS = 900
@@ -38,10 +39,9 @@ def prove_etcd_access(config: ClusterConfig, access: ClusterAccess, address: str
 
 async def _write_proof(config: ClusterConfig, secret: str) -> None:
     client = EtcdClient(config.etcd_endpoints, config.etcd)
-    await client.open()
     try:
-        lease = (await client.call("lease/grant", {"TTL": PROOF_SECONDS}, safe=True))["ID"]
-        key = encode_key(DEFAULT_PREFIX + format_applicant_key(secret))
-        await client.call("kv/put", {"key": key, "lease": lease}, safe=True)
+        lease = (await client.call(LEASE_GRANT, {"TTL": PROOF_SECONDS}, safe=True))["ID"]
+        key = (DEFAULT_PREFIX + format_applicant_key(secret)).encode()
+        await client.call(TXN, {"success": [{"request_put": {"key": key, "lease": lease}}]}, safe=True)
     finally:
         await client.close()

@@ -9,13 +9,13 @@ order:
 - ``settings``: TLS, authentication and compaction
 - ``mirror``: the state machine that follows etcd
 - ``loading``: fills the mirror at the start
-- ``moving``, ``revision_offset``: copy a built-in store into etcd, and continue its revisions
+- ``moving``: copies a built-in store into etcd
 - ``rollback``: detects that etcd was put back to an earlier state
 - ``txn_building``, ``batches``, ``transactions``: from changes to etcd's transactions
 - ``compaction``: compacts etcd, if the user may
 - ``leases``: leases, which etcd manages
 - ``encoding``: the encoding of keys and values in etcd
 - ``encryption``: encrypts the values of Secrets
-- ``client``: the client of etcd, on top of ``grpc_client`` and ``http1_client`` of ``orchestrator.http``
-- ``messages``: the messages that the client exchanges by gRPC
+- ``client``: the client of etcd, on top of ``orchestrator.http.grpc_client``
+- ``messages``, ``wire``: etcd's methods and messages, and their encoding, which continues the revisions after a move
 """

@@ -1,7 +1,7 @@
 """Batches in etcd: each change is a transaction, so that it has its own revision and can be refused alone.
 
 The API server's batches are independent: each change has its own key and expects a revision. Such changes are sent
-together by gRPC. Those that had no effect, and all other batches, go to the gateway, whose responses explain a refusal.
+together. Those that had no effect, and all other batches, become longer transactions whose responses explain a refusal.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from typing import Any
 from orchestrator.store.etcd_backend import txn_building
 from orchestrator.store.etcd_backend.client import NO_LEASE, NO_SPACE, EtcdClient, EtcdRefused
 from orchestrator.store.etcd_backend.encoding import to_store_revision
+from orchestrator.store.etcd_backend.messages import TXN
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.protocol import Batch, BatchReply, Change, ChangeOutcome, ChangeResult, Value
 
@@ -37,16 +38,16 @@ class EtcdBatchWriter:
         changes = batch.changes
         is_independent = len({change.key for change in changes if change.expect is not None}) == len(changes)
         results: dict[int, ChangeResult] = {}
-        if is_independent and not batch.request_id and self._client.has_grpc:
-            await self._write_by_grpc(changes, results)
+        if is_independent and not batch.request_id:
+            await self._write_together(changes, results)
         if len(results) < len(changes):
             lanes = PARALLEL_LANES if is_independent or len(changes) > MAX_SEQUENTIAL_CHANGES else 1
-            await self._write_by_gateway(batch, lanes, results)
+            await self._write_in_lanes(batch, lanes, results)
         ordered = [results[number] for number in range(len(changes))]
         done = [result.revision for result in ordered if result.outcome is ChangeOutcome.DONE]
         return BatchReply(max(done, default=self._mirror.machine.revision), ordered)
 
-    async def _write_by_grpc(self, changes: list[Change], results: dict[int, ChangeResult]) -> None:
+    async def _write_together(self, changes: list[Change], results: dict[int, ChangeResult]) -> None:
         """Enters the changes that succeed in ``results``."""
         previous_values = [self._mirror.machine.live.get(change.key) for change in changes]
         for requests in self._group_requests(changes, previous_values):
@@ -57,7 +58,7 @@ class EtcdBatchWriter:
                     results[number] = ChangeResult(ChangeOutcome.DONE, to_store_revision(revision), deleted_value)
 
     def _group_requests(self, changes: list[Change], values: list[Value | None]) -> Iterator[dict[int, bytes]]:
-        """Yields groups of gRPC requests, by the positions of their changes."""
+        """Yields groups of requests, by the positions of their changes."""
         requests: dict[int, bytes] = {}
         size, offset = 0, self._client.revision_offset
         for number, change in enumerate(changes):
@@ -72,7 +73,7 @@ class EtcdBatchWriter:
         if requests:
             yield requests
 
-    async def _write_by_gateway(self, batch: Batch, lanes: int, results: dict[int, ChangeResult]) -> None:
+    async def _write_in_lanes(self, batch: Batch, lanes: int, results: dict[int, ChangeResult]) -> None:
         """Makes the changes that ``results`` lacks, and enters them there."""
         numbers: dict[str, int] = {}
         work: list[list[tuple[int, Change]]] = [[] for _ in range(lanes)]
@@ -102,7 +103,7 @@ class EtcdBatchWriter:
         for _ in range(MAX_TRIES):
             prepared = txn_building.prepare_change(change, current, self._prefix, self._cipher)
             try:
-                response = await self._client.call("kv/txn", self._build_transaction(change, prepared, request_id))
+                response = await self._client.call(TXN, self._build_transaction(change, prepared, request_id))
             except EtcdRefused as error:
                 return _result_from_error(error, current)
             revision = to_store_revision(response["header"]["revision"])

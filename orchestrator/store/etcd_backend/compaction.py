@@ -17,6 +17,7 @@ from orchestrator.store.etcd_backend.client import (
     EtcdRefused,
     EtcdUnavailable,
 )
+from orchestrator.store.etcd_backend.messages import COMPACT
 
 UNREACHABLE_REVISION = 2**62
 """etcd checks the permission before the revision, so a compaction to this revision tests the permission."""
@@ -54,7 +55,7 @@ class EtcdCompactor:
         # COMPACTED means that another control plane has compacted first.
         harmless_refusal = FUTURE_REVISION if etcd_revision == UNREACHABLE_REVISION else COMPACTED
         try:
-            await self._client.call("kv/compaction", {"revision": str(etcd_revision)})
+            await self._client.call(COMPACT, {"revision": etcd_revision})
         except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown) as error:
             if str(error) != harmless_refusal:
                 self.has_failed = True

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from base64 import b64decode, b64encode
 from typing import Any
 
 import msgspec
@@ -40,35 +39,22 @@ def decode_value(data: bytes) -> StoredValue:
         return StoredValue((data,))
 
 
-def encode_key(key: str) -> str:
-    return b64encode(key.encode()).decode()
-
-
-def read_kv_key(kv: dict[str, Any]) -> str:
-    """The key in etcd as text. A key that is not UTF-8 does not belong to Podium."""
-    return b64decode(kv["key"]).decode(errors="replace")
-
-
-def read_kv_bytes(kv: dict[str, Any]) -> bytes:
-    return b64decode(kv.get("value", ""))
-
-
 def to_store_value(kv: dict[str, Any], prefix: str, cipher: SecretCipher) -> Value:
-    key = read_kv_key(kv)[len(prefix) :]
-    stored = decode_value(cipher.decrypt(key, read_kv_bytes(kv)))
+    key = kv["key"].decode(errors="replace")[len(prefix) :]  # A key that is not UTF-8 does not belong to Podium.
+    stored = decode_value(cipher.decrypt(key, kv.get("value", b"")))
     return Value(
         key,
         stored.parts,
         to_store_revision(kv["mod_revision"]),
         to_store_revision(kv["create_revision"]),
-        int(kv["version"]),
+        kv["version"],
         stored.fields,
-        int(kv.get("lease", 0)),
+        kv.get("lease", 0),
     )
 
 
-def to_store_revision(text: str | int) -> int:
-    return int(text) - FIRST_REVISION
+def to_store_revision(etcd_revision: int) -> int:
+    return etcd_revision - FIRST_REVISION
 
 
 def prefix_range_end(prefix: str) -> str:

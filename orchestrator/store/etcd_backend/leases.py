@@ -19,6 +19,13 @@ from orchestrator.store.etcd_backend.client import (
     sleep_with_backoff,
 )
 from orchestrator.store.etcd_backend.encoding import to_store_revision
+from orchestrator.store.etcd_backend.messages import (
+    LEASE_GRANT,
+    LEASE_KEEP_ALIVE,
+    LEASE_LEASES,
+    LEASE_REVOKE,
+    LEASE_TIME_TO_LIVE,
+)
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.protocol import LeaseGrant, LeaseReply, LeaseStatusReply
 
@@ -45,23 +52,23 @@ class EtcdLeases:
         """The lease of stored replies; 0 while etcd has granted none."""
 
     async def grant_lease(self, grant: LeaseGrant) -> LeaseReply:
-        body = {"TTL": str(max(1, math.ceil(grant.ttl_seconds))), "ID": str(grant.lease)}
-        response = await self._client.call("lease/grant", body)
-        return LeaseReply(int(response["ID"]), float(response["TTL"]))
+        body = {"TTL": max(1, math.ceil(grant.ttl_seconds)), "ID": grant.lease}
+        response = await self._client.call(LEASE_GRANT, body)
+        return LeaseReply(response["ID"], float(response["TTL"]))
 
     async def keep_lease_alive(self, lease: int) -> LeaseReply:
-        response = (await self._client.call("lease/keepalive", {"ID": str(lease)}, safe=True))["result"]
+        response = await self._client.call(LEASE_KEEP_ALIVE, {"ID": lease}, safe=True)
         ttl = float(response.get("TTL", 0))
         if ttl <= 0:
             raise EtcdRefused(NO_LEASE)
         return LeaseReply(lease, ttl)
 
     async def revoke_lease(self, lease: int) -> None:
-        response = await self._client.call("lease/revoke", {"ID": str(lease)})
+        response = await self._client.call(LEASE_REVOKE, {"ID": lease})
         await self._mirror.wait_for_revision(to_store_revision(response["header"]["revision"]))
 
     async def get_lease_status(self, lease: int) -> LeaseStatusReply:
-        response = await self._client.call("lease/timetolive", {"ID": str(lease), "keys": True}, safe=True)
+        response = await self._client.call(LEASE_TIME_TO_LIVE, {"ID": lease}, safe=True)
         remaining = float(response.get("TTL", 0))
         if remaining < 0:
             raise EtcdRefused(NO_LEASE)
@@ -70,8 +77,8 @@ class EtcdLeases:
         return LeaseStatusReply(lease, float(response.get("grantedTTL", 0)), remaining, keys)
 
     async def list_leases(self) -> list[int]:
-        response = await self._client.call("lease/leases", {}, safe=True)
-        return [int(lease["ID"]) for lease in response.get("leases", []) if int(lease["ID"]) != self.request_lease]
+        response = await self._client.call(LEASE_LEASES, {}, safe=True)
+        return [lease["ID"] for lease in response.get("leases", []) if lease["ID"] != self.request_lease]
 
     async def renew_request_lease(self, timeout_seconds: float) -> None:
         """Takes a new lease for stored replies, with retries. A failure is not raised, because reads need no lease."""
@@ -80,8 +87,8 @@ class EtcdLeases:
             async with asyncio.timeout(timeout_seconds):
                 for attempt in count():
                     try:
-                        response = await self._client.call("lease/grant", {"TTL": str(REQUEST_LEASE_SECONDS)})
-                        self.request_lease = int(response["ID"])
+                        response = await self._client.call(LEASE_GRANT, {"TTL": REQUEST_LEASE_SECONDS})
+                        self.request_lease = response["ID"]
                         REQUEST_LEASE.report_success()
                         return
                     except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown) as error:

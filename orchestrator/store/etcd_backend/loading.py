@@ -18,14 +18,9 @@ from orchestrator.store.etcd_backend.client import (
     EtcdUnavailable,
     sleep_with_backoff,
 )
-from orchestrator.store.etcd_backend.encoding import (
-    FIRST_REVISION,
-    encode_key,
-    prefix_range_end,
-    read_kv_bytes,
-    to_store_value,
-)
+from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, prefix_range_end, to_store_value
 from orchestrator.store.etcd_backend.encryption import EtcdKeyMissing, read_key_name
+from orchestrator.store.etcd_backend.messages import RANGE
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.log.encryption import SECRET_PREFIXES
 from orchestrator.store.protocol import Value
@@ -111,15 +106,12 @@ class MirrorLoader:
         values: list[Value] = []
         encrypted_with: dict[str, str] = {}
         limit, failures, total_size, has_more = FIRST_PAGE_KEYS, 0, 0, True
-        query = {"range_end": encode_key(prefix_range_end(self._prefix)), "revision": str(revision)}
+        query = {"range_end": prefix_range_end(self._prefix).encode(), "revision": revision}
         while has_more:
             key, began = self._prefix + (f"{values[-1].key}\0" if values else ""), self._clock.monotonic()
-            body, seconds = (
-                {**query, "key": encode_key(key), "limit": limit},
-                SINGLE_KEY_SECONDS if limit == 1 else None,
-            )
+            body = {**query, "key": key.encode(), "limit": limit}
             try:
-                response = await self._client.call("kv/range", body, seconds=seconds)
+                response = await self._client.call(RANGE, body, seconds=SINGLE_KEY_SECONDS if limit == 1 else None)
             except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown) as error:
                 if str(error) == COMPACTED:
                     return False
@@ -132,9 +124,9 @@ class MirrorLoader:
             page = [to_store_value(kv, self._prefix, self._mirror.cipher) for kv in response.get("kvs", [])]
             for value, kv in zip(page, response.get("kvs", []), strict=True):
                 if value.key.startswith(SECRET_PREFIXES):
-                    encrypted_with[value.key] = read_key_name(read_kv_bytes(kv))
+                    encrypted_with[value.key] = read_key_name(kv.get("value", b""))
             size = sum(len(part) for value in page for part in value.parts)
-            key_count = len(values) + int(response.get("count", 0))
+            key_count = len(values) + response.get("count", 0)
             values += page
             limit = Page(len(page), size, self._clock.monotonic() - began).choose_next_limit()
             failures, total_size, has_more = 0, total_size + size, bool(response.get("more"))

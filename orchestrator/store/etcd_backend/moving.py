@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import math
-from base64 import b64encode
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
@@ -16,24 +15,12 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from orchestrator.store.etcd_backend.client import (
-    ALL_KEYS,
-    PERMISSION_DENIED,
-    EtcdClient,
-    EtcdRefused,
-    EtcdUnavailable,
-    Json,
-)
-from orchestrator.store.etcd_backend.encoding import (
-    DEFAULT_PREFIX,
-    REQUESTS_PREFIX,
-    encode_key,
-    encode_value,
-    prefix_range_end,
-    read_kv_bytes,
-)
+from orchestrator.store.etcd_backend.client import ALL_KEYS, PERMISSION_DENIED, EtcdClient, EtcdRefused, EtcdUnavailable
+from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX, REQUESTS_PREFIX, encode_value, prefix_range_end
 from orchestrator.store.etcd_backend.encryption import RECORD_KEY, EncryptionRecord, SecretCipher, read_existing_keys
 from orchestrator.store.etcd_backend.loading import SINGLE_KEY_SECONDS
+from orchestrator.store.etcd_backend.messages import LEASE_GRANT, RANGE, STATUS, TXN
+from orchestrator.store.etcd_backend.wire import Message
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.protocol import Value
 
@@ -75,10 +62,10 @@ class StoredMove(NamedTuple):
 
 
 async def read_move(client: EtcdClient, prefix: str = DEFAULT_PREFIX) -> StoredMove | None:
-    response = await client.call("kv/range", {"key": encode_key(prefix + MOVE_KEY)}, safe=True)
+    response = await client.call(RANGE, {"key": (prefix + MOVE_KEY).encode()}, safe=True)
     for kv in response.get("kvs", []):
         try:
-            return StoredMove(msgspec.json.decode(read_kv_bytes(kv), type=MoveRecord), int(kv["mod_revision"]))
+            return StoredMove(msgspec.json.decode(kv.get("value", b""), type=MoveRecord), kv["mod_revision"])
         except msgspec.DecodeError as error:
             raise EtcdUnavailable(f"the key {prefix}{MOVE_KEY} in etcd is damaged: {error}") from None
     return None
@@ -113,7 +100,7 @@ class EtcdMove:
             self._added_values[RECORD_KEY] = Value(RECORD_KEY, (msgspec.json.encode(EncryptionRecord(name)),), 0, 0, 0)
         self._cipher = SecretCipher(key_file, self._added_values.get)
         self._client = client
-        self._record_key = encode_key(DEFAULT_PREFIX + MOVE_KEY)
+        self._record_key = (DEFAULT_PREFIX + MOVE_KEY).encode()
         self._mod_revision = 0
         self._record: MoveRecord | None = None
 
@@ -122,15 +109,15 @@ class EtcdMove:
         return self._record
 
     async def count_keys(self, prefix: str = "") -> int:
-        response = await self._client.call("kv/range", {**_build_range(prefix), "count_only": True}, safe=True)
+        response = await self._client.call(RANGE, {**_build_range(prefix), "count_only": True}, safe=True)
         return int(response.get("count", 0))
 
     async def check_permissions(self) -> None:
         """Raise ``EtcdRefused`` unless a daemon could use this etcd with the same credentials."""
-        await self._client.call("kv/range", {**ALL_KEYS, "count_only": True}, safe=True)
+        await self._client.call(RANGE, {**ALL_KEYS, "count_only": True}, safe=True)
         # etcd checks the permissions for both branches. Without a condition, the second branch never runs.
-        writes = [{"request_put": {"key": encode_key(prefix)}} for prefix in (DEFAULT_PREFIX, REQUESTS_PREFIX)]
-        await self._client.call("kv/txn", {"failure": writes}, safe=True)
+        writes = [{"request_put": {"key": prefix.encode()}} for prefix in (DEFAULT_PREFIX, REQUESTS_PREFIX)]
+        await self._client.call(TXN, {"failure": writes}, safe=True)
 
     def needs_copy(self, own: MoveRecord) -> bool:
         """Whether etcd lacks both the state of the log that ``own`` describes and a later state."""
@@ -144,10 +131,10 @@ class EtcdMove:
         sizes = {key: len(encode_value(value.parts, value.fields, b"")) for key, value in machine.live.items()}
         await self._check_quota(sum(sizes.values()))
         key = max(sizes, key=lambda key: len(key) + sizes[key])
-        filler = b64encode(bytes(sizes[key] + REQUEST_OVERHEAD_BYTES)).decode()
-        body = {"failure": [{"request_put": {"key": encode_key(DEFAULT_PREFIX + key), "value": filler}}]}
+        filler = bytes(sizes[key] + REQUEST_OVERHEAD_BYTES)
+        body = {"failure": [{"request_put": {"key": (DEFAULT_PREFIX + key).encode(), "value": filler}}]}
         try:
-            await self._client.call("kv/txn", body, safe=True, seconds=SINGLE_KEY_SECONDS)
+            await self._client.call(TXN, body, safe=True, seconds=SINGLE_KEY_SECONDS)
         except EtcdRefused as error:
             if not any(text in error.message for text in SIZE_ERRORS):
                 raise
@@ -157,18 +144,18 @@ class EtcdMove:
     async def _check_quota(self, size: int) -> None:
         """etcd reports its quota since version 3.6."""
         try:
-            status = await self._client.call("maintenance/status", {}, safe=True)
+            status = await self._client.call(STATUS, {}, safe=True)
         except EtcdRefused as error:
             if error.message != PERMISSION_DENIED:
                 raise
             return
-        quota, used = int(status.get("dbSizeQuota", 0)), int(status.get("dbSizeInUse", 0))
+        quota, used = status.get("dbSizeQuota", 0), status.get("dbSizeInUse", 0)
         if 0 < quota < used + size:
             reason = f"the state has {size:,} bytes, but etcd uses {used:,} of its {quota:,} bytes"
             raise EtcdRefused(f"{reason}; raise --quota-backend-bytes at each member of etcd")
 
     async def write_record(self, record: MoveRecord) -> None:
-        put = {"key": self._record_key, "value": b64encode(msgspec.json.encode(record)).decode()}
+        put = {"key": self._record_key, "value": msgspec.json.encode(record)}
         self._mod_revision, self._record = await self._write({"request_put": put}), record
 
     async def contribute_log(
@@ -188,7 +175,7 @@ class EtcdMove:
         return record
 
     async def _replace_values(self, machine: StateMachine, report_progress: Callable[[str], None]) -> None:
-        for bound in ({"range_end": self._record_key}, {"key": encode_key(f"{DEFAULT_PREFIX}{MOVE_KEY}\0")}):
+        for bound in ({"range_end": self._record_key}, {"key": f"{DEFAULT_PREFIX}{MOVE_KEY}\0".encode()}):
             await self._write({"request_delete_range": _build_range("") | bound})
         stale_keys = (MOVE_KEY, RECORD_KEY)  # A backup of etcd has these keys.
         values = [value for value in machine.live.values() if value.key not in stale_keys]
@@ -202,30 +189,30 @@ class EtcdMove:
 
     async def _put_value(self, value: Value, ttl_seconds: int) -> None:
         """Each value is one transaction, because each object needs its own revision."""
-        content = b64encode(self._cipher.encrypt(value.key, encode_value(value.parts, value.fields, b""))).decode()
-        put = {"key": encode_key(DEFAULT_PREFIX + value.key), "value": content}
+        content = self._cipher.encrypt(value.key, encode_value(value.parts, value.fields, b""))
+        put = {"key": (DEFAULT_PREFIX + value.key).encode(), "value": content}
         try:
             if ttl_seconds:
-                put["lease"] = (await self._client.call("lease/grant", {"TTL": str(ttl_seconds)}, safe=True))["ID"]
+                put["lease"] = (await self._client.call(LEASE_GRANT, {"TTL": ttl_seconds}, safe=True))["ID"]
             await self._write({"request_put": put}, safe=True)
         except EtcdRefused as error:
             raise EtcdRefused(f"cannot write {value.key!r}: {error}") from None
 
-    async def _write(self, operation: Json, *, safe: bool = False) -> int:
+    async def _write(self, operation: Message, *, safe: bool = False) -> int:
         """Returns the revision of the write. Without a record, its condition is that etcd has no key of Podium."""
         keys = {"key": self._record_key} if self._record else _build_range("")
-        compare = {**keys, "target": "MOD", "result": "EQUAL", "mod_revision": str(self._mod_revision)}
+        compare = {**keys, "target": "MOD", "result": "EQUAL", "mod_revision": self._mod_revision}
         body = {"compare": [compare], "success": [operation]}
-        response = await self._client.call("kv/txn", body, safe=safe, seconds=SINGLE_KEY_SECONDS)
+        response = await self._client.call(TXN, body, safe=safe, seconds=SINGLE_KEY_SECONDS)
         if not response.get("succeeded"):
             raise EtcdRefused("another move or a daemon writes to this etcd")
         return int(response["header"]["revision"])
 
 
-def _build_range(prefix: str) -> Json:
+def _build_range(prefix: str) -> Message:
     return {
-        "key": encode_key(DEFAULT_PREFIX + prefix),
-        "range_end": encode_key(prefix_range_end(DEFAULT_PREFIX + prefix)),
+        "key": (DEFAULT_PREFIX + prefix).encode(),
+        "range_end": prefix_range_end(DEFAULT_PREFIX + prefix).encode(),
     }
 
 

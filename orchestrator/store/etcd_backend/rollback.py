@@ -2,22 +2,15 @@
 
 from __future__ import annotations
 
-from base64 import b64encode
 from dataclasses import dataclass
 
 import msgspec
 
-from orchestrator.store.etcd_backend.client import (
-    COMPACTED,
-    FUTURE_REVISION,
-    EtcdClient,
-    EtcdCompacted,
-    EtcdRefused,
-    Json,
-)
-from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, encode_key, prefix_range_end, to_store_revision
-from orchestrator.store.etcd_backend.messages import KeyValue
+from orchestrator.store.etcd_backend.client import COMPACTED, FUTURE_REVISION, EtcdClient, EtcdCompacted, EtcdRefused
+from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, prefix_range_end, to_store_revision
+from orchestrator.store.etcd_backend.messages import RANGE, KeyValue
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
+from orchestrator.store.etcd_backend.wire import Message
 
 
 class EtcdRolledBack(Exception):
@@ -43,13 +36,13 @@ class RollbackRecord:
     """The keys that were last written before this revision have come from a snapshot of etcd."""
 
 
-def find_restored_revision(status: Json) -> int:
+def find_restored_revision(status: Message) -> int:
     """A revision that etcd had already when its Raft log began; 0 if ``status`` does not tell.
 
     Each revision takes an entry of the log, and a restore begins a new log. This also finds a restore with
     ``--bump-revision``, after which the revision has not gone back.
     """
-    entries = int(status.get("raftIndex", 0))
+    entries = status.get("raftIndex", 0)
     return max(0, to_store_revision(status["header"]["revision"]) - entries) if entries else 0
 
 
@@ -60,14 +53,14 @@ async def verify_history(client: EtcdClient, mirror: EtcdMirror, prefix: str) ->
     etcd no longer has that revision, and the errors of ``EtcdClient.call``.
     """
     revision, key_count, last_put = mirror.machine.revision, len(mirror.machine.live), mirror.last_put
-    query = {"key": encode_key(prefix), "range_end": encode_key(prefix_range_end(prefix)), "count_only": True}
+    query = {"key": prefix.encode(), "range_end": prefix_range_end(prefix).encode(), "count_only": True}
     try:
-        response = await client.call("kv/range", {**query, "revision": str(revision + FIRST_REVISION)}, safe=True)
-        is_same = int(response.get("count", 0)) == key_count
+        response = await client.call(RANGE, {**query, "revision": revision + FIRST_REVISION}, safe=True)
+        is_same = response.get("count", 0) == key_count
         if is_same and last_put is not None:
-            query = {"key": b64encode(last_put.key).decode(), "revision": str(revision + FIRST_REVISION)}
-            response = await client.call("kv/range", query, safe=True)
-            is_same = msgspec.convert(response.get("kvs", []), list[KeyValue], strict=False) == [last_put]
+            query = {"key": last_put.key, "revision": revision + FIRST_REVISION}
+            response = await client.call(RANGE, query, safe=True)
+            is_same = msgspec.convert(response.get("kvs", []), list[KeyValue]) == [last_put]
     except EtcdRefused as error:
         if error.message == COMPACTED:
             raise EtcdCompacted(revision + FIRST_REVISION + 1) from error

@@ -30,20 +30,15 @@ from orchestrator.store.etcd_backend.client import (
     EtcdOutcomeUnknown,
     EtcdRefused,
     EtcdUnavailable,
-    Json,
     explain_refusal,
     sleep_with_backoff,
 )
 from orchestrator.store.etcd_backend.compaction import EtcdCompactor
-from orchestrator.store.etcd_backend.encoding import (
-    DEFAULT_PREFIX,
-    FIRST_REVISION,
-    to_store_revision,
-)
+from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX, FIRST_REVISION, to_store_revision
 from orchestrator.store.etcd_backend.encryption import GetKeysInUse
 from orchestrator.store.etcd_backend.leases import REQUEST_LEASE_SECONDS, EtcdLeases
 from orchestrator.store.etcd_backend.loading import MirrorLoader
-from orchestrator.store.etcd_backend.messages import WatchResponse
+from orchestrator.store.etcd_backend.messages import RANGE, STATUS, WatchResponse
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.etcd_backend.moving import adopt_move
 from orchestrator.store.etcd_backend.rollback import (
@@ -54,6 +49,7 @@ from orchestrator.store.etcd_backend.rollback import (
 )
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.transactions import EtcdTxnRunner
+from orchestrator.store.etcd_backend.wire import Message
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
 from orchestrator.store.mvcc.changes_since import read_changes_since
 from orchestrator.store.mvcc.history import ChangeRecord
@@ -148,7 +144,7 @@ EtcdStoreMessage = StoreRequest | GetKeysInUse | Down | _ResendFrames | _SendPro
 class EtcdStore(Actor):
     """The actor that serves the store's protocol from an etcd cluster.
 
-    ``endpoints`` are ``host:port`` pairs or URLs of the gateways of one etcd cluster. ``rollback`` outlives the actor.
+    ``endpoints`` are ``host:port`` pairs or URLs of the members of one etcd cluster. ``rollback`` outlives the actor.
     ``report_progress`` gets lines for the user while the actor starts. ``key_file`` has the keys of the Secrets.
     """
 
@@ -184,7 +180,6 @@ class EtcdStore(Actor):
     async def start(self) -> None:
         # A rollback of etcd restarts this actor, and goes unnoticed while this actor is down.
         self._epoch, self._rollback.next_epoch = self._rollback.next_epoch, self.context.random.getrandbits(62)
-        await self._client.open()
         self._leases = leases = EtcdLeases(self._client, self._mirror, self._await_read_barrier)
         self._batches = EtcdBatchWriter(self._client, self._mirror, self._prefix, lambda: leases.request_lease)
         self._transactions = EtcdTxnRunner(self._client, self._mirror, self._prefix, lambda: leases.request_lease)
@@ -297,7 +292,7 @@ class EtcdStore(Actor):
         """Returns etcd's revision as soon as an endpoint answers, which also proves that all keys may be read."""
         while True:
             try:
-                response = await self._client.call("kv/range", {**ALL_KEYS, "count_only": True}, safe=True)
+                response = await self._client.call(RANGE, {**ALL_KEYS, "count_only": True}, safe=True)
                 return int(response["header"]["revision"])
             except EtcdUnavailable:
                 await self.context.clock.sleep(RETRY_SECONDS)
@@ -482,9 +477,9 @@ class EtcdStore(Actor):
         except OSError as error:
             raise Refused("snapshot", f"cannot write {path}: {error.strerror}") from error
 
-    async def _read_etcd_status(self) -> Json:
+    async def _read_etcd_status(self) -> Message:
         try:
-            return await self._client.call("maintenance/status", {}, safe=True)
+            return await self._client.call(STATUS, {}, safe=True)
         except EtcdRefused as error:
             if error.message != PERMISSION_DENIED:
                 raise
@@ -499,15 +494,15 @@ class EtcdStore(Actor):
             compacted=machine.history.compacted,
             keys=len(machine.live),
             log_entries=0,
-            log_bytes=int(response.get("dbSize", 0)),
-            raft_term=int(response.get("raftTerm", 0)),
-            raft_index=int(response.get("raftIndex", 0)),
+            log_bytes=response.get("dbSize", 0),
+            raft_term=response.get("raftTerm", 0),
+            raft_index=response.get("raftIndex", 0),
             leader=str(response.get("leader", "")),
             member=str(response["header"].get("member_id", "")),
             watches=len(self._watches),
             commits=self._changes,
             changes=self._changes,
-            used_bytes=int(response.get("dbSizeInUse", 0)),
+            used_bytes=response.get("dbSizeInUse", 0),
             full=any("NOSPACE" in text for text in response.get("errors", [])),
         )
 

@@ -7,23 +7,22 @@ one.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
 
 import msgspec
 
 from actors import Refused
 from orchestrator.store.etcd_backend import txn_building
 from orchestrator.store.etcd_backend.client import NO_LEASE, NO_SPACE, EtcdClient, EtcdRefused
-from orchestrator.store.etcd_backend.encoding import encode_key, read_kv_bytes, to_store_revision
+from orchestrator.store.etcd_backend.encoding import to_store_revision
+from orchestrator.store.etcd_backend.messages import TXN
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
+from orchestrator.store.etcd_backend.wire import Message
 from orchestrator.store.mvcc.compare import evaluate_compare
 from orchestrator.store.protocol import Change, ChangeOutcome, ChangeResult, CompareTarget, Txn, TxnReply, Value
 
 MAX_TRIES = 100
-FALSE_COMPARE = {"key": encode_key("\x01never"), "target": "VERSION", "result": "GREATER", "version": "0"}
+FALSE_COMPARE = {"key": b"\x01never", "target": "VERSION", "result": "GREATER", "version": 0}
 """A compare that always fails: nobody writes this key."""
-
-Json = dict[str, Any]
 
 
 class StoredTxnReply(msgspec.Struct, frozen=True, array_like=True):
@@ -55,7 +54,7 @@ class EtcdTxnRunner:
         """Makes one attempt at the transaction. If a value in ``known`` was outdated, corrects it and returns None."""
         body = self._build_request(txn, known)
         try:
-            response = await self._client.call("kv/txn", body)
+            response = await self._client.call(TXN, body)
         except EtcdRefused as error:
             return self._reply_from_error(error, txn)
         revision = to_store_revision(response["header"]["revision"])
@@ -74,7 +73,7 @@ class EtcdTxnRunner:
             return TxnReply(succeeded, revision, results)
         return self._explain_failed_changes(changes, responses, revision, known)
 
-    def _build_request(self, txn: Txn, known: dict[str, Value | None]) -> Json:
+    def _build_request(self, txn: Txn, known: dict[str, Value | None]) -> Message:
         """Builds three nested transactions.
 
         The outer one checks that the ``known`` values are current, the middle one evaluates the compares, and the inner
@@ -101,7 +100,9 @@ class EtcdTxnRunner:
             guard_reads.append(was_done)
         return {"compare": guards, "success": [{"request_txn": chosen}], "failure": guard_reads}
 
-    def _build_branch(self, txn: Txn, changes: list[Change], succeeded: bool, known: dict[str, Value | None]) -> Json:
+    def _build_branch(
+        self, txn: Txn, changes: list[Change], succeeded: bool, known: dict[str, Value | None]
+    ) -> Message:
         prepared = [
             txn_building.prepare_change(change, self._get_known_value(change.key, known), self._prefix, self._cipher)
             for change in changes
@@ -121,16 +122,16 @@ class EtcdTxnRunner:
     def _get_known_value(self, key: str, known: dict[str, Value | None]) -> Value | None:
         return known[key] if key in known else self._mirror.machine.live.get(key)
 
-    def _build_revision_guard(self, key: str, known: dict[str, Value | None]) -> Json:
+    def _build_revision_guard(self, key: str, known: dict[str, Value | None]) -> Message:
         value = self._get_known_value(key, known)
         return txn_building.mod_revision_compare(
-            encode_key(self._prefix + key), value.mod_revision if value is not None else 0
+            (self._prefix + key).encode(), value.mod_revision if value is not None else 0
         )
 
-    def _on_guards_failed(self, txn: Txn, txn_response: Json, known: dict[str, Value | None]) -> TxnReply | None:
+    def _on_guards_failed(self, txn: Txn, txn_response: Message, known: dict[str, Value | None]) -> TxnReply | None:
         responses = txn_response.get("responses", [])
         if txn.request_id and (stored_kv := txn_building.parse_stored_reply(responses.pop())) is not None:
-            stored_reply = msgspec.msgpack.decode(read_kv_bytes(stored_kv), type=StoredTxnReply)
+            stored_reply = msgspec.msgpack.decode(stored_kv["value"], type=StoredTxnReply)
             revision = to_store_revision(stored_kv["mod_revision"])
             return TxnReply(
                 stored_reply.succeeded, revision, [ChangeResult(ChangeOutcome.DONE, revision)] * stored_reply.changes
@@ -141,7 +142,7 @@ class EtcdTxnRunner:
         return None
 
     def _explain_failed_changes(
-        self, changes: list[Change], responses: list[Json], revision: int, known: dict[str, Value | None]
+        self, changes: list[Change], responses: list[Message], revision: int, known: dict[str, Value | None]
     ) -> TxnReply | None:
         results: list[ChangeResult] = []
         refused = False

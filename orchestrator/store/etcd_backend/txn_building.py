@@ -7,20 +7,12 @@ current one. If it is not, etcd's response contains the current one, and the tra
 
 from __future__ import annotations
 
-from base64 import b64encode
-from typing import Any
-
 import msgspec
 
-from orchestrator.store.etcd_backend.encoding import (
-    FIRST_REVISION,
-    REQUESTS_PREFIX,
-    encode_key,
-    encode_value,
-    to_store_value,
-)
+from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, REQUESTS_PREFIX, encode_value, to_store_value
 from orchestrator.store.etcd_backend.encryption import RECORD_KEY, SecretCipher
 from orchestrator.store.etcd_backend.messages import encode_conditional_write
+from orchestrator.store.etcd_backend.wire import Message
 from orchestrator.store.protocol import (
     AFTER,
     Change,
@@ -32,7 +24,6 @@ from orchestrator.store.protocol import (
     Value,
 )
 
-Json = dict[str, Any]
 TARGET_NAMES = {
     CompareTarget.MOD_REVISION: "MOD",
     CompareTarget.CREATE_REVISION: "CREATE",
@@ -50,8 +41,8 @@ OPERAND_FIELDS = {
 class PreparedChange(msgspec.Struct, frozen=True):
     """One change as a request to etcd. ``rejection`` is the result if the current value makes the change impossible."""
 
-    compares: list[Json]
-    operation: Json | None
+    compares: list[Message]
+    operation: Message | None
     rejection: ChangeResult | None = None
 
 
@@ -60,7 +51,7 @@ def prepare_change(change: Change, current: Value | None, prefix: str, cipher: S
 
     If the change keeps parts or fields of that value, the request also checks that the value is still current.
     """
-    key = encode_key(prefix + change.key)
+    key = (prefix + change.key).encode()
     if change.expect == AFTER:
         return PreparedChange(
             [], None, ChangeResult(ChangeOutcome.CONFLICT, current.mod_revision if current is not None else 0)
@@ -69,7 +60,7 @@ def prepare_change(change: Change, current: Value | None, prefix: str, cipher: S
     if change.parts is None:
         operation = {"request_delete_range": {"key": key, "prev_kv": True}}
         return PreparedChange(
-            [*compares, {"key": key, "target": "VERSION", "result": "GREATER", "version": "0"}], operation
+            [*compares, {"key": key, "target": "VERSION", "result": "GREATER", "version": 0}], operation
         )
     parts, fields = change.parts, change.fields
     if None in parts or fields is None:
@@ -78,16 +69,13 @@ def prepare_change(change: Change, current: Value | None, prefix: str, cipher: S
             revision = current.mod_revision if current is not None else 0
             return PreparedChange(compares, None, ChangeResult(ChangeOutcome.MISSING, revision))
     if cipher.covers(change.key):
-        compares.append(mod_revision_compare(encode_key(prefix + RECORD_KEY), cipher.record_revision))
+        compares.append(mod_revision_compare((prefix + RECORD_KEY).encode(), cipher.record_revision))
     value = cipher.encrypt(change.key, _encode_merged_value(change, current))
-    put: Json = {"key": key, "value": b64encode(value).decode()}
-    if change.lease:
-        put["lease"] = str(change.lease)
-    return PreparedChange(compares, {"request_put": put})
+    return PreparedChange(compares, {"request_put": {"key": key, "value": value, "lease": change.lease}})
 
 
 def encode_expected_change(change: Change, current: Value | None, prefix: str, revision_offset: int) -> bytes | None:
-    """The gRPC request for a change that expects the value ``current``; None for any other change.
+    """The short request for a change that expects the value ``current``; None for any other change.
 
     The request reads nothing, because its success proves that ``current`` was the previous value.
     """
@@ -106,13 +94,13 @@ def _encode_merged_value(change: Change, current: Value | None) -> bytes:
     return encode_value(parts, old_fields if change.fields is None else change.fields, change.cause)
 
 
-def mod_revision_compare(key: str, revision: int) -> Json:
-    """An etcd compare that holds if ``key`` (in base64) has this mod revision in the store's numbering (0: missing)."""
+def mod_revision_compare(key: bytes, revision: int) -> Message:
+    """An etcd compare that holds if ``key`` has this mod revision in the store's numbering (0: missing)."""
     etcd_revision = revision + FIRST_REVISION if revision else 0
-    return {"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": str(etcd_revision)}
+    return {"key": key, "target": "MOD", "result": "EQUAL", "mod_revision": etcd_revision}
 
 
-def to_etcd_compare(compare: Compare, prefix: str) -> Json:
+def to_etcd_compare(compare: Compare, prefix: str) -> Message:
     """A compare that etcd itself can evaluate: of any target except the value and the store's revision."""
     assert isinstance(compare.operand, int), "the operand was checked"
     operand, relation = compare.operand, compare.relation
@@ -125,10 +113,10 @@ def to_etcd_compare(compare: Compare, prefix: str) -> Json:
     ):
         operand = -1  # A missing key counts as 0, and no revision is less than that.
     return {
-        "key": encode_key(prefix + compare.key),
+        "key": (prefix + compare.key).encode(),
         "target": TARGET_NAMES[compare.target],
         "result": relation.name,
-        OPERAND_FIELDS[compare.target]: str(operand),
+        OPERAND_FIELDS[compare.target]: operand,
     }
 
 
@@ -147,18 +135,18 @@ def explain_rejection(change: Change, current: Value | None) -> ChangeResult | N
     return None
 
 
-def build_read_operation(change: Change, prefix: str) -> Json:
-    return {"request_range": {"key": encode_key(prefix + change.key)}}
+def build_read_operation(change: Change, prefix: str) -> Message:
+    return {"request_range": {"key": (prefix + change.key).encode()}}
 
 
-def parse_read_response(response: Json, prefix: str, cipher: SecretCipher) -> Value | None:
+def parse_read_response(response: Message, prefix: str, cipher: SecretCipher) -> Value | None:
     """The value that a ``request_range`` of one key found."""
     kvs = response.get("response_range", {}).get("kvs", [])
     return to_store_value(kvs[0], prefix, cipher) if kvs else None
 
 
 def parse_change_result(
-    change: Change, response: Json, revision: int, prefix: str, cipher: SecretCipher
+    change: Change, response: Message, revision: int, prefix: str, cipher: SecretCipher
 ) -> ChangeResult:
     """The result of a successful change. A deleted value keeps its mod revision, not that of the delete."""
     if change.parts is not None:
@@ -167,18 +155,17 @@ def parse_change_result(
     return ChangeResult(ChangeOutcome.DONE, revision, to_store_value(previous[0], prefix, cipher) if previous else None)
 
 
-def build_idempotency_guard(request_id: str) -> tuple[Json, Json]:
+def build_idempotency_guard(request_id: str) -> tuple[Message, Message]:
     """A compare that holds if the request has not been applied yet, and an operation that reads its stored reply."""
-    key = encode_key(REQUESTS_PREFIX + request_id)
-    return {"key": key, "target": "VERSION", "result": "EQUAL", "version": "0"}, {"request_range": {"key": key}}
+    key = (REQUESTS_PREFIX + request_id).encode()
+    return {"key": key, "target": "VERSION", "result": "EQUAL", "version": 0}, {"request_range": {"key": key}}
 
 
-def parse_stored_reply(response: Json) -> Json | None:
+def parse_stored_reply(response: Message) -> Message | None:
     """The stored reply of a request that was done before; None if there is none."""
     kvs = response.get("response_range", {}).get("kvs", [])
     return kvs[0] if kvs else None
 
 
-def build_store_reply_operation(request_id: str, lease: int, encoded_reply: bytes) -> Json:
-    value = b64encode(encoded_reply).decode()
-    return {"request_put": {"key": encode_key(REQUESTS_PREFIX + request_id), "value": value, "lease": str(lease)}}
+def build_store_reply_operation(request_id: str, lease: int, encoded_reply: bytes) -> Message:
+    return {"request_put": {"key": (REQUESTS_PREFIX + request_id).encode(), "value": encoded_reply, "lease": lease}}
