@@ -10,10 +10,11 @@ import signal
 import time
 from pathlib import Path
 
-from orchestrator.kubelet.runtime.process.proc_stats import PROC, stat_fields
+from orchestrator.kubelet.runtime.process.proc_stats import PROC
+from orchestrator.process_status import read_status_fields
 
 PARENT, SESSION, STARTED = 1, 3, 19
-"""Positions in ``stat_fields``."""
+"""Positions in ``read_status_fields``."""
 TICK_SECONDS = 1 / os.sysconf("SC_CLK_TCK")
 
 
@@ -47,10 +48,10 @@ def kill_exec_process(init_pid: int, container_id: str, command: list[str], exec
     """Kill the program that exec started after ``exec_start``. ``init_pid`` is the container's first process."""
     if not is_in_container(init_pid, container_id):
         return
-    parent = stat_fields(init_pid)[PARENT : PARENT + 1]
+    parent = read_status_fields(init_pid)[PARENT : PARENT + 1]
     leaders = []
     for pid in _list_pids():
-        fields = stat_fields(pid)
+        fields = read_status_fields(pid)
         # Each exec process leads its own session and has the same parent as the container's first process.
         if not fields or fields[PARENT : PARENT + 1] != parent or int(fields[SESSION]) != pid or pid == init_pid:
             continue
@@ -63,7 +64,7 @@ def kill_exec_process(init_pid: int, container_id: str, command: list[str], exec
 
 def _kill_session(leader: int) -> None:
     for pid in _list_pids():
-        fields = stat_fields(pid)
+        fields = read_status_fields(pid)
         if fields and int(fields[SESSION]) == leader:
             try:
                 os.kill(pid, signal.SIGKILL)

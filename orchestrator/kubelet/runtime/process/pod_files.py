@@ -25,7 +25,7 @@ from orchestrator.kubelet.runtime.process.proc_stats import start_ticks
 from orchestrator.kubelet.runtime.process.shim_client import ShimContainerState, is_shim_listening, pack_frame
 from orchestrator.kubelet.runtime.process.shim_tree import kill_tree
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer, Sandbox, SandboxConfig
-from orchestrator.private_files import create_private_directory
+from orchestrator.private_files import create_private_directory, replace_file
 
 SHIM_START_SECONDS = 10.0
 LOST_EXIT_CODE = 137
@@ -50,9 +50,8 @@ class StoredPod(msgspec.Struct, frozen=True):
 
 
 def store_pod(folder: Path, stored: StoredPod) -> None:
-    new = folder / "pod.json.new"
-    new.write_bytes(msgspec.json.encode(stored))
-    new.rename(folder / "pod.json")
+    with replace_file(folder / "pod.json", sync=False) as file:
+        file.write(msgspec.json.encode(stored))
 
 
 def create_pod_folder(folder: Path, stored: StoredPod) -> None:
@@ -107,10 +106,8 @@ def shim_pid(folder: Path) -> int:
 def store_container(folder: Path, stored: StoredContainer) -> None:
     """Write ``container.json``. The environment and the arguments may hold values of Secrets."""
     spec = {key: value for key, value in stored.spec.items() if key not in START_ONLY_KEYS}
-    new = folder / "container.json.new"
-    new.touch(mode=0o600)
-    new.write_bytes(msgspec.json.encode(StoredContainer(stored.container, spec)))
-    new.rename(folder / "container.json")
+    with replace_file(folder / "container.json", sync=False) as file:
+        file.write(msgspec.json.encode(StoredContainer(stored.container, spec)))
 
 
 def read_stored_containers(folder: Path) -> list[StoredContainer]:

@@ -8,8 +8,10 @@ import platform
 import shutil
 from pathlib import Path
 
+from orchestrator.apimachinery.architectures import name_architecture
 from orchestrator.client.nodes.usage import FilesystemStats, MachineUsage
 from orchestrator.kubelet.runtime.runtime import MachineInfo
+from orchestrator.process_status import read_status_fields
 
 INITIAL_UID_MAP = ["0", "0", "4294967295"]
 """The content of ``uid_map`` outside of any user namespace."""
@@ -17,23 +19,15 @@ PAGE_BYTES = mmap.PAGESIZE
 PROC = Path("/proc")
 
 
-def stat_fields(pid: int) -> list[bytes]:
-    """The fields of ``/proc/<pid>/stat``, beginning with the state (field 3). Empty if there is no such process."""
-    try:
-        return (PROC / str(pid) / "stat").read_bytes().rsplit(b")", 1)[1].split()
-    except OSError:
-        return []
-
-
 def start_ticks(pid: int) -> int:
     """The start time of a process (field 22), 0 if there is none. With the pid it identifies the process for ever."""
-    fields = stat_fields(pid)
+    fields = read_status_fields(pid)
     return int(fields[19]) if fields and fields[0] != b"Z" else 0
 
 
 def has_process_ended(pid: int, ticks: int) -> bool:
     """Whether the process that started at ``ticks`` has ended. A zombie lives on as long as it has other threads."""
-    fields = stat_fields(pid)
+    fields = read_status_fields(pid)
     return not fields or int(fields[19]) != ticks or (fields[0] == b"Z" and int(fields[17]) <= 1)
 
 
@@ -43,7 +37,7 @@ def session_usage(leaders: set[int]) -> dict[int, tuple[int, int]]:
     for name in os.listdir(PROC):
         if not name.isdigit():
             continue
-        fields = stat_fields(int(name))
+        fields = read_status_fields(int(name))
         if not fields or int(fields[3]) not in leaders:
             continue
         leader = int(fields[3])
@@ -105,21 +99,20 @@ def _read_text_or_empty(path: str) -> str:
 
 
 def _os_name() -> str:
-    for line in _read_text_or_empty("/etc/os-release").splitlines():
-        if line.startswith("PRETTY_NAME="):
-            return line.split("=", 1)[1].strip('"')
-    return "Linux"
+    try:
+        return platform.freedesktop_os_release()["PRETTY_NAME"]
+    except OSError:
+        return "Linux"
 
 
 def read_machine_info(folder: Path, runtime_version: str) -> MachineInfo:
     """This machine as a node. Its storage is that of the disk with ``folder``."""
-    names = {"x86_64": "amd64", "aarch64": "arm64"}
     return MachineInfo(
         cpu_millis=(os.cpu_count() or 1) * 1000,
         memory_bytes=os.sysconf("SC_PHYS_PAGES") * PAGE_BYTES,
         storage_bytes=shutil.disk_usage(folder).total,
         runtime_version=runtime_version,
-        architecture=names.get(platform.machine(), platform.machine()),
+        architecture=name_architecture(platform.machine()),
         operating_system=platform.system().lower(),
         kernel_version=platform.release(),
         os_image=_os_name(),
