@@ -362,7 +362,6 @@ class ApiServer(Actor):
         guards = KindChecks(authorizer, allocator, mirror, self._kinds)
         stages = WritePipeline(
             self._kinds,
-            last_values,
             plugins,
             guards,
             quotas,

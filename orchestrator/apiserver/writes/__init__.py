@@ -12,6 +12,7 @@
 8. ``change`` turns the object into a change of the store; ``equality`` detects no-op writes.
 9. ``commit`` sends one proposal to the store, and handles conflicts. ``allocation_guard`` commits new addresses.
 
-``last_value_cache`` has the last known values of objects, and ``delete_collection`` deletes what a list finds. Plugins
-are in ``admission``; bindings, scales, evictions and other subresources are in ``registry``.
+``last_value_cache`` has the last known values of objects, ``stored_objects`` decodes them, and ``delete_collection``
+deletes what a list finds. Plugins are in ``admission``; bindings, scales, evictions and other subresources are in
+``registry``.
 """

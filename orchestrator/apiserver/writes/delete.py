@@ -26,7 +26,7 @@ CRD_CLEANUP_FINALIZER = "customresourcecleanup.apiextensions.k8s.io"
 
 
 def plan_deletion(write: Write, kinds: ResourceCatalog) -> None:
-    """Plan the deletion. It uses only the fields that ``LastValueCache.decode_partially`` decodes. Raises NotFound,
+    """Plan the deletion. It uses only the fields that ``stored_objects.decode_partially`` decodes. Raises NotFound,
     Conflict."""
     options = write.call.options
     warn_of_orphans(write.call, options)

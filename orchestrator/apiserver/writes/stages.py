@@ -40,7 +40,6 @@ from orchestrator.apiserver.versions import get_conversion, stored_resource
 from orchestrator.apiserver.writes.change import set_store_change
 from orchestrator.apiserver.writes.commit import WriteCommitter
 from orchestrator.apiserver.writes.equality import is_equal_ignoring_times
-from orchestrator.apiserver.writes.last_value_cache import LastValueCache
 from orchestrator.apiserver.writes.msgpack_template import compile_paths
 from orchestrator.apiserver.writes.plan import (
     WriteProfile,
@@ -56,6 +55,7 @@ from orchestrator.apiserver.writes.plan import (
     needs_reinvocation,
     should_run_again,
 )
+from orchestrator.apiserver.writes.stored_objects import decode_partially, decode_stored
 from orchestrator.apiserver.writes.template_cache import TEMPLATE_SPECS
 from orchestrator.apiserver.writes.validation import validate_write
 from orchestrator.apiserver.writes.write import Auditor, Operation, Write, WriteAction, WritePlan
@@ -69,7 +69,6 @@ class WritePipeline:
     def __init__(
         self,
         kinds: ResourceCatalog,
-        last_values: LastValueCache,
         plugins: Sequence[Plugin],
         kind_checks: KindChecks,
         quotas: QuotaAdmission | None,
@@ -80,7 +79,6 @@ class WritePipeline:
         auditors: Sequence[Auditor] = (),
     ) -> None:
         self._kinds = kinds
-        self._last_values = last_values
         self._plugins = plugins
         self._kind_checks = kind_checks
         self._quotas = quotas
@@ -290,11 +288,11 @@ class WritePipeline:
             write.old = self._converter.get_without_webhook(plan.resource, current)
             return
         if action.decodes_partially and not plan.has_plugins:
-            write.old = self._last_values.decode_partially(current)
+            write.old = decode_partially(current)
             return
         if plan.conversion is None:
-            write.old = self._last_values.decode(current)
-        else:  # A conversion changes its argument, so it cannot use the shared spec.
+            write.old = decode_stored(current)
+        else:
             write.old = plan.conversion.from_stored(to_encoded_object(current).decode())
 
     async def _convert_old_by_webhook(self, write: Write) -> None:
@@ -329,7 +327,7 @@ class WritePipeline:
         if write.action.encodes or converted_old is None or current is None or not _is_converted_by_webhook(write):
             write.action.apply_to_stored(write, self._kinds)
             return
-        write.old = self._last_values.decode(current)  # a delete changes metadata alone, in the version that is stored
+        write.old = decode_stored(current)  # a delete changes metadata alone, in the version that is stored
         write.action.apply_to_stored(write, self._kinds)
         write.old = converted_old
         if write.result is not None:
@@ -392,7 +390,7 @@ class WritePipeline:
                 write.new["status"] = status
         rules.default(write.new)
         if write.current is not None and write.old is not None:
-            write.old = self._last_values.decode(write.current)
+            write.old = decode_stored(write.current)
             if rules.has_status and not write.call.subresource and "status" in write.old:
                 write.new["status"] = write.old["status"]  # The conversions lose what the request's version lacks.
 
@@ -412,7 +410,7 @@ class WritePipeline:
         ``new``."""
         new, plan = write.new, write.plan
         assert new is not None
-        current = None if write.old is None or write.current is None else self._last_values.decode(write.current)
+        current = None if write.old is None or write.current is None else decode_stored(write.current)
         if plan.conversion is not None:
             write.new = plan.conversion.to_stored(new)
         else:

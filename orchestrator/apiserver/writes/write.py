@@ -65,7 +65,7 @@ class WriteAction(msgspec.Struct, frozen=True, gc=False):
     build_response: Callable[[Write, EncodedObject], Response | None] | None = None
     """Makes the response from the committed object. None, or a result of None: the response is the object itself."""
     decodes_partially: bool = False
-    """``apply_to_stored`` needs only what ``LastValueCache.decode_partially`` decodes of the current object."""
+    """``apply_to_stored`` needs only what ``stored_objects.decode_partially`` decodes of the current object."""
 
 
 class WritePlan(msgspec.Struct, frozen=True, eq=False):

@@ -24,8 +24,6 @@ MAX_METADATA = 3072
 the metadata of the previous event."""
 MAX_ENTRIES = 2048
 """The maximum number of cached ``managedFields`` entries, about 1 KB each. A kubelet's entry differs for each pod."""
-MAX_STATUSES = 2048
-"""The maximum number of cached statuses, below 1 KB each. The event for a removal repeats the object's last status."""
 MICROSECONDS_PER_BYTE = 0.03
 """The estimated time to encode a stored object as JSON."""
 SORT_MICROSECONDS_PER_BYTE = 0.2
@@ -60,7 +58,8 @@ def to_json(encoded: EncodedObject) -> bytes:
     head, tail = _encode_non_metadata_fields(encoded.rest)
     metadata = metadata_json(encoded)
     if encoded.status:
-        return b"".join((head, metadata, tail, b',"status":', _encode_status(encoded.status), b"}"))
+        status = escape_like_go(orjson.dumps(decode_part(encoded.status)))
+        return b"".join((head, metadata, tail, b',"status":', status, b"}"))
     return b"".join((head, metadata, tail, b"}"))
 
 
@@ -121,11 +120,6 @@ def decode_managed_entry(entry: bytes) -> Object:
 def _sorts_as_text(entry: bytes) -> bool:
     ports = _find_ports(entry)
     return not ports or (all(ports) and len(set(map(len, ports))) == 1)
-
-
-@cache_small_parts(MAX_STATUSES)
-def _encode_status(status: bytes) -> bytes:
-    return _copy_without_spare_capacity(escape_like_go(orjson.dumps(decode_part(status))))
 
 
 @cache_small_parts(MAX_RESTS)

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.apimachinery.managed_fields.field_sets import sort_field_set
-from orchestrator.apiserver.http.encoding.json_cache import _encode_status, put_type_meta_first, to_json
+from orchestrator.apiserver.http.encoding.json_cache import _encode_metadata, put_type_meta_first, to_json
 
 META: dict[str, Any] = {"name": "web", "labels": {"a": "ü"}}
 MANAGED = [{"manager": "ü", "fieldsV1": {"f:a": {}}}, {"manager": "b", "subresource": "status"}]
@@ -58,10 +58,10 @@ def test_managed_fields_are_in_the_order_of_kubernetes(fields: dict[str, Any]) -
 
 
 def test_cached_text_takes_no_more_memory_than_its_length() -> None:
-    statuses = [encode({"kind": "Pod", "status": {"message": f"{number:01000}"}}).status for number in range(99)]
+    parts = [encode({"metadata": {"name": f"{number:01000}"}}).metadata for number in range(99)]
     tracemalloc.start()
     try:
-        texts = [_encode_status(status) for status in statuses]
+        texts = [_encode_metadata(part) for part in parts]
         allocated_bytes, _ = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
