@@ -9,10 +9,13 @@ from typing import Any
 
 from actors._core import lifecycle
 from actors._core.cell import Cell, State
-from actors.errors import StartFailed
+from actors.errors import KeyRefused, StartFailed, StoreFailed
 from actors.exit import CRASHED, INTENSITY, SHUTDOWN, Exit
 from actors.log import log
-from actors.supervision import Intensity, Strategy, one_for_one, select_children_to_restart, should_restart_after
+from actors.supervision import Intensity, Keyed, Strategy, one_for_one, select_children_to_restart, should_restart_after
+
+STORE_RETRY_SECONDS = 1.0
+"""The delay between the attempts of a restart while a shared store fails."""
 
 
 class RestartState:
@@ -207,14 +210,21 @@ class RestartManager:
         cell.restarts += 1
         cell.system.restarts += 1
         log.warning("actor restarts", actor=cell.path, reason=exit_.reason, error=exit_.error, count=cell.restarts)
-        try:
-            await lifecycle.start(cell)
-        except StartFailed as failure:
-            exit_ = Exit(CRASHED, failure.error)
-            cell.fail_restart(exit_)
-            log.error("actor did not start", actor=cell.path, error=failure.error, exc_info=failure._exc_info)
-            return exit_
-        return None
+        while True:
+            try:
+                await lifecycle.start(cell)
+            except StartFailed as failure:
+                previous, exit_ = exit_, Exit(CRASHED, failure.error)
+                cell.fail_restart(exit_)
+                waits_for_store = _must_wait_for_store(cell, failure)
+                if not waits_for_store or exit_ != previous:
+                    log.error("actor did not start", actor=cell.path, error=failure.error, exc_info=failure._exc_info)
+                if waits_for_store and not self._should_skip_restart(cell):
+                    await self._sleep_unless_stopped([cell], STORE_RETRY_SECONDS)
+                if not waits_for_store or self._should_skip_restart(cell):
+                    return exit_
+            else:
+                return None
 
     async def _repair_group(self) -> None:
         """Restart failed children together with the siblings that their strategy affects, until none is left."""
@@ -259,6 +269,22 @@ class RestartManager:
         self._get_restart_state(cell).task = self._group_task
         await lifecycle.tear_down_instance(cell, exit_)
         self._failed.pop(cell, None)
+
+
+def _must_wait_for_store(cell: Cell, failure: StartFailed) -> bool:
+    """Whether a shared store has failed the start. An outage would otherwise use up the restarts of the actor.
+
+    An actor of a key must not wait here, because the key may move meanwhile. It waits for its claim instead.
+    """
+    cause = failure.__cause__
+    while isinstance(cause, StartFailed):
+        cause = cause.__cause__
+    if cell.system.claims is None or not isinstance(cause, StoreFailed) or isinstance(cause, KeyRefused):
+        return False
+    ancestor = cell.parent
+    while ancestor is not None and not isinstance(ancestor.spec.factory, Keyed):
+        ancestor = ancestor.parent
+    return ancestor is None
 
 
 def _stops_at_once(cell: Cell) -> bool:

@@ -13,7 +13,22 @@ import signal
 import sys
 from contextlib import suppress
 
-from actors import Actor, ActorError, Ask, Durable, Jobs, Keyed, PoolSize, Secret, System, Tell, child, submit
+from actors import (
+    Actor,
+    ActorError,
+    Ask,
+    Backoff,
+    Durable,
+    Jobs,
+    Keyed,
+    PoolSize,
+    Secret,
+    System,
+    Tell,
+    child,
+    submit,
+    unlimited,
+)
 from actors.remoting.limits import Limits
 
 LEASE_SECONDS = 4
@@ -100,6 +115,7 @@ class Service:
         self.accounts = await spawn(Keyed(Ledger), name="accounts")
         self.visits = await spawn(Keyed(Ledger, idle_seconds=0.5), name="visits")
         self.queues = await spawn(Keyed(child(Jobs, Worker, PoolSize(0, 1)), idle_seconds=0.5), name="queues")
+        self.own_queue = await spawn(Jobs, Worker, PoolSize(0, 1), name="queue", backoff=Backoff(maximum=1.0))
         # No other system can stand in for this one with the second kind of alarms.
         self.alarms = [await spawn(Keyed(Alarm, idle_seconds=0.5), name=name) for name in ("alarms", self.system.name)]
 
@@ -125,13 +141,14 @@ class Service:
         return (await asyncio.gather(*(repeat(lambda key=key: self.append(*key)) for key in keys)))[1:]
 
     async def plan_work(self):
-        """Store two reminders and a job on keys that are idle by the time that these are due."""
-        names = [f"{kind}-{next(self.entries)}" for kind in ("shared-reminder", "own-reminder", "job")]
+        """Store reminders and jobs. Their keys are idle by the time that they are due."""
+        names = [f"{kind}-{next(self.entries)}" for kind in ("shared-reminder", "own-reminder", "job", "own-job")]
         queue = self.queues.of(self.system.name)
         await asyncio.gather(
             repeat(lambda: self.alarms[0].of(names[0]).ask(SetAlarm())),
             repeat(lambda: self.alarms[1].of(names[1]).ask(SetAlarm())),
             repeat(lambda: submit(queue, Work(names[2]), id=names[2], delay_seconds=DUE_SECONDS)),
+            repeat(lambda: submit(self.own_queue, Work(names[3]), id=names[3], delay_seconds=DUE_SECONDS)),
         )
         return names
 
@@ -187,7 +204,7 @@ def freeze():
 async def main(name, *urls):
     commands = asyncio.StreamReader(limit=1 << 20)
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(commands), sys.stdin)
-    system = System(name, store=create_store(urls), limits=LIMITS)
+    system = System(name, store=create_store(urls), limits=LIMITS, intensity=unlimited)
     service = Service(await repeat(system.__aenter__))  # On a busy machine, the first connection can time out.
     await service.start()
     async with asyncio.TaskGroup() as tasks:

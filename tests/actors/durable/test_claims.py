@@ -21,6 +21,7 @@ from actors import (
     Ref,
     Secret,
     StoreFailed,
+    Supervisor,
     System,
     child,
     submit,
@@ -219,3 +220,50 @@ async def test_the_simulated_store_fails_like_a_real_one_while_it_reopens():
     session = store.session("a")
     await session.open()
     await every_call_fails_until_a_session_has_reopened(session, patch.object(store, "cut", {"a"}))
+
+
+@pytest.mark.parametrize("outage_seconds", [5.0, 25.0, 300.0])
+@pytest.mark.parametrize("is_supervised", [False, True])
+async def test_an_outage_does_not_use_up_the_restarts_of_an_actor_without_a_key(outage_seconds, is_supervised):
+    """SEMANTICS 24.4"""
+    store, done = SharedMemoryStore(LEASE_SECONDS), []
+    async with System("a", store=store) as system:
+        spec = child(Jobs, child(Printer, done), name="printers")
+        await (system.spawn(Supervisor(children=[spec]), name="shop") if is_supervised else system.spawn(spec))
+        await submit(system.ref("shop/printers" if is_supervised else "printers"), Print(1), delay_seconds=1.0)
+        store.cut.add("a")
+        await asyncio.sleep(outage_seconds)
+        done.clear()
+        store.cut.clear()
+        await asyncio.sleep(LEASE_SECONDS)
+        assert done == [1]
+
+
+async def test_a_system_stops_while_a_restart_waits_for_the_store():
+    store = SharedMemoryStore(LEASE_SECONDS)
+    async with asyncio.timeout(22.0), System("a", store=store) as system:
+        await submit(await system.spawn(Jobs, child(Printer, []), name="printers"), Print(1), delay_seconds=1.0)
+        store.cut.add("a")
+        await asyncio.sleep(20.0)
+
+
+async def test_a_key_that_loses_its_lease_during_a_restart_does_not_start_without_a_claim(monkeypatch):
+    """SEMANTICS 24.1"""
+    async with start_shop("a", "b") as shop:
+        assert await shop.purses["a"].of("ann").ask(Add(1)) == 1
+        journal = shop.systems["a"].journal
+        load = journal.load
+
+        async def load_after_the_lease(key):
+            monkeypatch.undo()
+            shop.store.cut.add("a")
+            await asyncio.sleep(0.9 * LEASE_SECONDS)
+            return await load(key)
+
+        monkeypatch.setattr(journal, "load", load_after_the_lease)
+        shop.systems["a"].kill("purses/ann")
+        await asyncio.sleep(2 * LEASE_SECONDS)
+        assert await shop.purses["b"].of("ann").ask(Add(1)) == 2
+        shop.store.cut.clear()
+        await asyncio.sleep(2 * LEASE_SECONDS)
+        assert await shop.purses["a"].of("ann").ask(Where()) == "b"
