@@ -27,6 +27,10 @@ OUTAGE_SECONDS = 1.5 * LEASE_SECONDS
 SETUP_SECONDS = 120.0
 """The limit for steps whose duration is no promise of the library, such as the start of a server."""
 CRASHES = ("of the actor library crashed", "never retrieved", "Exception in callback")
+DRIVER_NOISE = (
+    "never retrieved\nfuture: <Future finished exception=ConnectionError('unexpected connection_lost() call')"
+)
+"""asyncpg leaves this future behind if a connection times out while it negotiates TLS."""
 LOG_LINES = 40
 
 
@@ -159,7 +163,7 @@ class Day:
             self.counts["acknowledged writes"] += is_last * len(writes)
 
     def _check_log(self):
-        log = (self.folder / "systems.log").read_text()
+        log = (self.folder / "systems.log").read_text().replace(DRIVER_NOISE, "")
         self.counts["lost leases"] += log.count("the lease of the store is lost")
         for crash in CRASHES:
             assert crash not in log, log[log.index(crash) - 100 :][:4000]
