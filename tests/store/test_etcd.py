@@ -48,6 +48,8 @@ from tests.store.etcd_stores import start_etcd_store, store_over_gateway
 
 Guarantee = Callable[[RunningStore], Awaitable[None]]
 every_promise = pytest.mark.parametrize("promise", GUARANTEES, ids=lambda promise: promise.__name__)
+BULK = ("a_batch_comes_as_one_frame", "a_slow_watcher_is_ended_and_notified")
+"""These make too many writes for the bridge to the gateway, so they run only on a real etcd."""
 MEMORY_FOLDER = "/dev/shm" if Path("/dev/shm").is_dir() else None
 
 
@@ -60,7 +62,7 @@ async def store_over_etcd() -> AsyncIterator[RunningStore]:
 
 @pytest.mark.real_loop
 @pytest.mark.slow
-@every_promise
+@pytest.mark.parametrize("promise", [p for p in GUARANTEES if p.__name__ not in BULK], ids=lambda p: p.__name__)
 async def test_a_store_over_our_gateway_keeps_its_promise(promise: Guarantee) -> None:
     async with store_over_gateway() as running:
         await promise(running)
