@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import msgspec
+
 from actors.encoding.report import Report
 
 
@@ -55,5 +57,5 @@ class SystemStatistics(Report, frozen=True):
     asks: int
     """Asks waiting for a reply."""
     workers: int
-    loop_failures: dict[str, int]
+    loop_failures: dict[str, int] = msgspec.field(default_factory=dict)
     """Failures of the library's own loops, such as "lease" or "commits", by loop. A loop goes on after a failure."""
