@@ -185,6 +185,40 @@ async def test_a_command_is_kept_on_the_address_of_the_pod_and_sees_the_errors_o
     assert "Address already in use" in await run_python(machine, container_id, "create_server(('', 8080))")
 
 
+@pytest.mark.parametrize(
+    ("program", "output"),
+    [
+        ("second = create_server(('::1', 8080), family=AF_INET6)", ""),
+        ("try: create_server(('127.0.0.1', 8080))\nexcept OSError as error: print(error.errno)", "98\n"),
+    ],
+    ids=["ipv6", "probe"],
+)
+async def test_localhost_leads_to_the_server_after_another_socket_has_asked_for_its_port(machine, program, output):
+    container_id, ip, _ = await start_server(machine, "tcp", "0.0.0.0", "8080")
+    program += "\nprint(create_connection(('127.0.0.1', 8080), 9).recv(99).decode())"
+    assert await run_python(machine, container_id, program) == output + ip
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
+async def test_a_server_on_localhost_takes_the_port_of_a_closed_server(machine, host):
+    program = f"""
+create_server(('', 8080)).close()
+server = create_server(('{host}', 8080), family=AF_INET6 if ':' in '{host}' else AF_INET)
+print(create_connection(('{host}', 8080)).getpeername()[0])"""
+    assert await run_python(machine, await machine.start_pod(), program) == host
+
+
+async def test_a_connection_to_a_busy_server_goes_on_after_a_signal_that_restarts_calls(machine):
+    program = """
+import signal, threading
+server = create_server(('', 8080), backlog=0)
+first = create_connection(('127.0.0.1', 8080))
+signal.signal(signal.SIGALRM, lambda *_: None); signal.siginterrupt(signal.SIGALRM, False)
+threading.Timer(0.5, server.accept).start(); signal.setitimer(signal.ITIMER_REAL, 0.1, 0.1)
+print(socket().connect_ex(('127.0.0.1', 8080))); signal.setitimer(signal.ITIMER_REAL, 0)"""
+    assert await run_python(machine, await machine.start_pod(), program) == "0"
+
+
 @pytest.mark.parametrize("port", [0, 7070])
 @pytest.mark.parametrize("call", ["tcp", "udp", "sendto"])
 async def test_a_client_that_binds_its_socket_reaches_the_neighbour(machine, lan, call, port):

@@ -62,8 +62,8 @@ class PodPorts:
             socket.AF_INET6: bytes((own[0], own[1] ^ 0x80, own[2], own[3])),
         }
         """An IPv6-only server gets a second address, because programs often pair it with an IPv4 server."""
-        self._ports: set[tuple[str, int, int]] = set()
-        """The protocol, port and key of ``_hosts`` of each moved server."""
+        self._servers: dict[tuple[str, int, int], bytes] = {}
+        """For a protocol, a port and a key of ``LOCALHOSTS``, the address of the moved server that answers there."""
         self._requested: dict[int, Address] = {}
         """For the inode of a socket that may yet turn out to be a client, the address that its program asked for."""
         self._peers: dict[int, dict[bytes, None]] = {}
@@ -81,8 +81,7 @@ class PodPorts:
         if (sock.protocol, address.port) in self.public:
             return None
         if is_loopback(address.host):
-            self._ports -= {(sock.protocol, address.port, family) for family in _find_localhost(address)}
-            return None
+            return self._bind_to_loopback(sock, address)
         _remember(self._requested, sock.inode, address, MAX_SOCKETS)
         if not address.is_wildcard:
             if sock.protocol == UDP:
@@ -92,12 +91,24 @@ class PodPorts:
         if is_ipv6_only:
             _borrow_server(sock, address)  # Only with that option cleared can the socket have an IPv4 address.
         family = socket.AF_INET6 if is_ipv6_only else socket.AF_INET
-        result = sock.redirect(address, self._hosts[family])
+        host = self._hosts[family]
+        result = sock.redirect(address, host)
         if result:
             del self._requested[sock.inode]
         else:
-            self._ports.add((sock.protocol, address.port, family))
+            self._servers[sock.protocol, address.port, family] = host
+            # Clients try ::1 first for the name localhost, and must not reach a server of the machine there.
+            self._servers.setdefault((sock.protocol, address.port, socket.AF_INET6), host)
         return result
+
+    def _bind_to_loopback(self, sock: CallerSocket, address: Address) -> int | None:
+        """The socket takes the place of a moved server, unless that still has the port, as the kernel then reports."""
+        key = (sock.protocol, address.port, _find_localhost(address))
+        host = self._servers.get(key)
+        if host and sock.protocol == TCP and len(address.host) == 4 and _is_in_use(host, address.port):
+            return sock.redirect(address, host)
+        self._servers.pop(key, None)
+        return None
 
     def listen(self, sock: CallerSocket) -> None:
         """Raises ``PermissionError`` if the socket cannot be inspected."""
@@ -114,9 +125,8 @@ class PodPorts:
         if call.name != "connect" and sock.protocol != UDP:
             return None
         if is_loopback(address.host) or address.is_wildcard:
-            for family in _find_localhost(address):
-                if (sock.protocol, address.port, family) in self._ports:
-                    return sock.redirect(address, self._hosts[family])
+            if host := self._servers.get((sock.protocol, address.port, _find_localhost(address))):
+                return sock.redirect(address, host)
         elif sock.inode in self._peers or (sock.inode in self._requested and not _is_machine_address(address)):
             self._reach_other_machine(call, sock, address.host)
         return None
@@ -144,11 +154,22 @@ def _is_machine_address(address: Address) -> bool:
         probe.close()
 
 
-def _find_localhost(address: Address) -> tuple[int, ...]:
-    """The keys of the pod's addresses for which ``address`` stands, the better one first."""
-    if address.host in LOCALHOSTS[socket.AF_INET6]:
-        return socket.AF_INET6, socket.AF_INET
-    return (socket.AF_INET,) if address.host in LOCALHOSTS[socket.AF_INET] else ()
+def _is_in_use(host: bytes, port: int) -> bool:
+    """Whether a TCP server has this port of an IPv4 address."""
+    probe = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+    try:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        probe.bind((socket.inet_ntoa(host), port))
+    except OSError:
+        return True
+    finally:
+        probe.close()
+    return False
+
+
+def _find_localhost(address: Address) -> int:
+    """The key of ``LOCALHOSTS`` that has ``address``, or ``AF_UNSPEC``."""
+    return next((family for family, hosts in LOCALHOSTS.items() if address.host in hosts), socket.AF_UNSPEC)
 
 
 def _borrow_server(sock: CallerSocket, address: Address) -> socket.socket:

@@ -128,7 +128,7 @@ class CallerSocket:
         result = try_call("connect", sock.fileno(), packed, len(packed))
         os.set_blocking(sock.fileno(), is_blocking)
         # The caller's own call then waits for the connection that is under way, whatever address it names.
-        return None if is_blocking and result == -errno.EINPROGRESS else result
+        return None if is_blocking and result in (-errno.EINPROGRESS, -errno.EALREADY) else result
 
     def replace_for_connection(self, address: Address) -> None:
         """Give the caller a new socket that is bound to ``address``, because no socket can be bound twice."""
