@@ -307,6 +307,16 @@ async def test_a_strictly_confined_pod_does_not_reach_the_shared_memory_of_the_m
 
 
 @with_any_means
+async def test_a_strictly_confined_command_writes_to_its_own_terminal_by_name(machine):
+    container_id = await machine.start_pod(pod=BY_DEFAULT)
+    command = ["sh", "-c", "echo hello >/dev/stderr"]
+    session = await machine.kit.runtime.open_exec(container_id, command, tty=True, stdin=True)
+    output = b"".join([data async for _, data in session.output()])
+    await session.close()
+    assert output.strip() == b"hello"
+
+
+@with_any_means
 async def test_a_script_imports_its_project_but_sees_nothing_beside_it(machine):
     project = machine.home / "project"
     (project / "scripts").mkdir(parents=True)

@@ -207,7 +207,8 @@ class ShimProcess:
         if self.namespaces is not None:
             self.namespaces.enter()
         elif landlock := self.spec.get("landlock"):
-            restrict_files(landlock["rules"], landlock["abi"])
+            terminal = [(os.ttyname(0), True)] if self.spec.get("tty") else []  # /dev/stdout leads there.
+            restrict_files([*landlock["rules"], *terminal], landlock["abi"])
 
     def change_user(self) -> None:
         user: int | None = self.spec.get("user")
