@@ -105,6 +105,8 @@ def download_from_container(executor: ContainerExecutor, source: str, target: Pa
     name = name or "."
     if failure := executor.run(["tar", "-cf", "-", "-C", folder or ".", name], sink=archive):
         raise CommandError(f"cannot read {source}: {failure}")
+    if not archive.tell():
+        raise CommandError(f"cannot read {source}: tar printed nothing; a simulated container has no files")
     archive.seek(0)
     destination = target / name if target.is_dir() else target
     try:

@@ -102,6 +102,13 @@ def test_a_missing_path_is_named(tmp_path: Path, there: Path) -> None:
 
 
 @needs_extraction_filter
+def test_a_copy_from_a_container_whose_commands_only_succeed_names_the_cause(tmp_path, there, monkeypatch) -> None:
+    monkeypatch.setattr(LocalExecutor, "run", lambda *arguments, **options: None)
+    with pytest.raises(CommandError, match="cannot read file: tar printed nothing"):
+        run_copy(download_from_container, there, "file", tmp_path / "x", tmp_path)
+
+
+@needs_extraction_filter
 def test_a_container_writes_nothing_outside_of_the_target(tmp_path: Path, there: Path) -> None:
     (there / "bad").mkdir()
     (there / "bad" / "up").symlink_to("/etc")
