@@ -45,10 +45,11 @@ STASH_CAPACITY = 1024
 class Context:
     """An actor's interface to the system. Each instance gets its own; it is useless after the instance has ended."""
 
-    __slots__ = ("_cell", "_job_handler", "_saver", "_system", "_topic_store")
+    __slots__ = ("_cell", "_has_logged_limit", "_job_handler", "_saver", "_system", "_topic_store")
 
     _saver: StateSaver
     _topic_store: object  # only in a topic that has loaded its stored subscriptions
+    _has_logged_limit: bool  # only after the actor has reached its limit of open streams
     _job_handler: JobHandler  # only in the worker of a pool
 
     def __init__(self, cell: Cell) -> None:

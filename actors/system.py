@@ -189,8 +189,8 @@ class System(Runtime):
         """Stop all actors, the youngest first. Whatever is left after ``stop_seconds`` is cancelled.
 
         First the actors get up to ``drain_seconds`` (default: the system's setting) to finish their work. Meanwhile
-        they take new messages as usual. If an actor calls this method, it only begins the stop, because an actor cannot
-        wait for its own end.
+        they take new messages, and each key of a shared store moves to another system when its running work has ended.
+        If an actor calls this method, it only begins the stop, because an actor cannot wait for its own end.
         """
         if self._shutdown is not None:
             await self._shutdown.run(self._drain_seconds if drain_seconds is None else drain_seconds)

@@ -416,6 +416,10 @@ class Cell:
         self.paused_on = None
         if self.worker is None:
             self.asking = None
+        self.release_messages()
+
+    def release_messages(self) -> None:
+        """Undo one call of ``hold_messages``."""
         self._release_reply_slots(self.spec.later)
 
     def _release_reply_slots(self, replies: int) -> None:

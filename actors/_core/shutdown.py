@@ -32,6 +32,8 @@ class Shutdown:
         self._workers = workers
         self._remoting = remoting
         self._seconds = seconds
+        claims = self._system.claims
+        self._handover = None if claims is None else Handover(remoting, claims)
         self._draining: asyncio.Task[bool] | None = None
         self._done: asyncio.Future[None] | None = None  # None until the stop begins
         self._signals: SignalHandler | None = None
@@ -84,10 +86,9 @@ class Shutdown:
             signals.close()
 
     async def _drain_actors(self, seconds: float) -> None:
-        remoting = self._remoting
-        draining = self._draining = self._system.create_task(
-            drain(self._root, seconds, lambda: remoting.has_queued_messages() or remoting.has_forwarded_asks()), "drain"
-        )
+        if self._handover is not None:
+            self._handover.begin_drain()
+        draining = self._draining = self._system.create_task(drain(self._root, seconds, self._has_remote_work), "drain")
         try:
             await asyncio.wait([draining])
         finally:
@@ -97,21 +98,23 @@ class Shutdown:
                 "the system stops before its actors have finished", system=self._system.name, setting="drain_seconds"
             )
 
-    async def _hand_over_keys(self, deadline: float) -> Handover | None:
+    def _has_remote_work(self) -> bool:
+        if self._remoting.has_queued_messages() or self._remoting.has_forwarded_asks():
+            return True
+        return self._handover is not None and self._handover.has_work()
+
+    async def _hand_over_keys(self, deadline: float) -> None:
         """Move the keys of a shared store to other systems, while the other actors still run."""
-        if self._system.claims is None:
-            return None
-        handover = Handover(self._remoting, self._system.claims)
-        handover.begin()
-        await handover.wait_for_keys(deadline)
-        return handover
+        if self._handover is not None:
+            self._handover.begin()
+            await self._handover.wait_for_keys(deadline)
 
     async def _stop_system(self) -> None:
         system, seconds = self._system, self._seconds
         deadline = system.clock.monotonic() + seconds
         system.ordered_stop_deadline = deadline - seconds / 2
         try:
-            handover = await self._hand_over_keys(system.ordered_stop_deadline)
+            await self._hand_over_keys(system.ordered_stop_deadline)
         finally:
             system._mark_closed()
         stopping = system.create_task(lifecycle.stop(self._root), "stop the system")
@@ -135,8 +138,8 @@ class Shutdown:
         await asyncio.gather(*system._tasks, return_exceptions=True)
         if not self._root.is_dead():
             await lifecycle.wait_until_done(system.clock, lifecycle.CANCEL_GRACE_SECONDS, lifecycle.abort(self._root))
-        if handover is not None:
-            await handover.wait_for_peers(deadline)
+        if self._handover is not None:
+            await self._handover.wait_for_peers(deadline)
         await self._remoting.stop()
         # Answer pending asks now, because their timeout timers stop with the system.
         for correlation in list(system.asks.waiting):

@@ -22,6 +22,7 @@ from actors.log import log
 if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors._core.runtime import Runtime
+    from actors.codec import Frame
 
 RENEWALS = 4
 """Renewals in the time of a lease. The actors end when the last quarter of it begins."""
@@ -55,6 +56,8 @@ class Claims:
         self.lease_seconds = session.lease_seconds
         self.keyed_paths: set[str] = set()
         """The ``Keyed`` actors of this system whose keys are shared."""
+        self.postpone_stream: Callable[[Cell, Frame], bool] | None = None
+        """During a drain: keeps a new stream of an actor for the next holder of its key, or returns False."""
         self.addresses = NodeAddresses(system.name, session, address, system.loops)
 
     def start(self) -> None:

@@ -83,6 +83,8 @@ class Remoting:
         """The dials in progress to other nodes of a shared store, by address. All keys of a node wait for one dial."""
         self.connector: OnDemandConnector | None = None
         """Set once a node with a shared store listens."""
+        self.draining = False
+        """Whether this node has told its peers that it takes no new keys."""
         self.leaving = False
         """Whether this node has told its peers to forward no more messages for its keys."""
         self._accepting = True
@@ -165,6 +167,20 @@ class Remoting:
                 raise Unreachable(node, seconds, "the connection was lost at once")
         return peer
 
+    def announce_drain(self) -> None:
+        """Tell all present and future peers that this node takes no new keys."""
+        self.draining = True
+        for peer in self.peers.values():
+            peer.sharing.announce_drain()
+
+    def list_heirs(self, keyed_path: str) -> list[Peer]:
+        """The peers that get the keys below ``keyed_path``. Empty unless this node drains or leaves."""
+        if not (self.draining or self.leaving):
+            return []
+        peers = [peer for peer in self.peers.values() if peer.sharing.can_take_keys(keyed_path)]
+        staying = [peer for peer in peers if not peer.sharing.draining and keyed_path in peer.sharing.offered_paths]
+        return staying or (peers if self.leaving else [])
+
     def announce_leave(self) -> None:
         """Tell all present and future peers to forward no more messages for the keys of this node."""
         self.leaving = True
@@ -212,6 +228,13 @@ class Remoting:
     def has_forwarded_asks(self) -> bool:
         """Whether asks that were forwarded to the holders of their keys wait for a reply."""
         return any(peer.redeliverable_frames for peer in self.peers.values())
+
+    def has_open_streams(self) -> bool:
+        """Whether this node reads or relays a stream of another node."""
+        slots = (
+            self.system.asks.waiting.get(correlation) for peer in self.peers.values() for correlation in peer.asked
+        )
+        return any(getattr(slot, "is_open", False) for slot in slots)
 
     def statistics(self) -> RemotingStatistics:
         return RemotingStatistics(
@@ -288,6 +311,8 @@ class Remoting:
             self._preparations[connection](peer)
         for path in sorted(self.system.claims.keyed_paths) if self.system.claims is not None else ():
             peer.sharing.announce_keyed(path, True)
+        if self.draining:
+            peer.sharing.announce_drain()
         if self.leaving:
             peer.sharing.announce_leave()
         for waiter in self._waiters.get(node, ()):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
@@ -134,6 +135,13 @@ class IncomingWatches:
     def send_down(self, number: int, end: DownPayload) -> None:
         self._watches.pop(number, None)
         self._connection.write(wire.encode_watch(wire.DOWN, number, _encode(end)))
+
+    def end_watches_of(self, watchers: Iterable[object], end: DownPayload) -> None:
+        """End those of an actor's ``watchers`` that belong to the peer, although the actor goes on."""
+        for watcher in list(watchers):
+            if isinstance(watcher, IncomingWatch) and self._watches.get(watcher.number) is watcher:
+                self.remove(watcher.number)
+                self.send_down(watcher.number, end)
 
     def remove_all(self) -> None:
         for number in list(self._watches):

@@ -12,6 +12,7 @@ from actors._core.call import PLAIN, read_call
 from actors._core.cell import Cell
 from actors._core.owned import ELSEWHERE, Later
 from actors.errors import UNHANDLED, Refused
+from actors.log import log
 from actors.streamed.slot import WINDOW_BYTES, WINDOW_ITEMS, ItemSink, get_item_codec
 
 TURN_SECONDS = 0.001
@@ -22,11 +23,29 @@ CONGESTION_SECONDS = 0.01
 async def receive_streamed(cell: Cell, message: Any) -> Any:
     """Takes the place of the actor's handler for a message that opens a stream."""
     actor: Any = cell.actor
+    claims = cell.system.claims
+    if claims is not None and claims.postpone_stream and cell.frame and claims.postpone_stream(cell, cell.frame):
+        return ELSEWHERE
     # A saver or a pool's timing must see the stream as a ``later`` reply, so the producer goes beneath them.
     outer = getattr(actor.context, "_saver", None) or getattr(actor.context, "_job_handler", None)
     if outer is None:
-        return await Producer(cell, cell.receive).receive(message)
-    return await outer.receive(message, Producer(cell, outer.handler).receive)
+        result = await Producer(cell, cell.receive).receive(message)
+    else:
+        result = await outer.receive(message, Producer(cell, outer.handler).receive)
+    if (
+        result.__class__ is Later
+        and result.to is None
+        and cell.pending_replies % cell.spec.later + 1 == cell.spec.later
+    ):
+        _log_limit_once(cell, actor.context)
+    return result
+
+
+def _log_limit_once(cell: Cell, context: Any) -> None:
+    if not hasattr(context, "_has_logged_limit"):
+        context._has_logged_limit = True
+        event = "an actor has reached its limit of open streams, and its messages wait"
+        log.warning(event, actor=cell.path, limit=cell.spec.later, setting="later")
 
 
 class Producer:

@@ -142,7 +142,7 @@ class StreamReader(Generic[T]):
         if self._is_closed:  # The caller in another thread was interrupted.
             return
         buffer = ItemBuffer(self._ref, self._message)
-        buffer.send(body, urgent=self._urgent)
+        buffer.send(body, urgent=self._urgent, timeout=self._timeout)
         self._buffer = buffer
         timer = None if self._timeout is None else system.clock.call_later(self._timeout, buffer.wake)
         try:

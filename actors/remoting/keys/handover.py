@@ -1,5 +1,6 @@
 """Moves the keys of a stopping node, and their unhandled messages, to the other nodes of its shared store.
 
+0. During the drain, the node takes no new keys, and each key moves when its running work has ended; see ``draining``.
 1. The node announces that it leaves. Its peers keep further messages for its keys until the keys are free.
 2. The actor of each key finishes what it has begun, and is replaced by a proxy to an *heir*: a peer that runs the same
    ``Keyed`` actor. The proxy returns the asks of peers to these peers, and forwards all other messages to the heir.
@@ -22,13 +23,15 @@ from actors.log import log
 from actors.remoting.keys.sharing import get_keyed_path
 
 if TYPE_CHECKING:
+    from actors.codec import Frame
     from actors.durable.claims import Claims
+    from actors.remoting.keys.draining import DrainingKey
     from actors.remoting.remoting import Remoting
 
 FINISH_SECONDS = 2.0
 """How long the ``later`` replies and the children of a key may delay its move, and thereby its queued messages."""
 RELAY_SECONDS = 5.0
-"""How long a stopped node stays connected for the replies to asks that it has forwarded."""
+"""How long a stopped node stays connected for the replies and streams that it awaits from other nodes."""
 
 
 class Handover:
@@ -40,9 +43,23 @@ class Handover:
         self._system = remoting.system
         self._clock = remoting.clock
         self._finishing: dict[Cell, tuple[Instance | None, float]] = {}  # the paused instance, and when it must end
+        self._draining: dict[Cell, DrainingKey] = {}
+
+    def begin_drain(self) -> None:
+        """Until ``begin``, each key that has an heir moves as soon as its running work has ended."""
+        self._remoting.announce_drain()
+        self._claims.postpone_stream = self._postpone_stream
+        self._system.create_task(self._keep_draining_keys(), "drain keys")
+
+    def has_work(self) -> bool:
+        """Whether the drain has to wait for a key to move, or for a stream from the holder of a key."""
+        return bool(self._draining) or self._remoting.has_open_streams()
 
     def begin(self) -> None:
         """Announce the stop. Until the system has stopped, each key moves as soon as it has an heir."""
+        self._claims.postpone_stream = None
+        for cell in list(self._draining):
+            self._draining.pop(cell).close()
         self._remoting.announce_leave()
         self._system.loops.start("handover", self._keep_moving_keys, "hand over keys")
 
@@ -66,6 +83,28 @@ class Handover:
         self._remoting.announce_leave()  # Closing a socket can discard what the other side has not read yet.
         await self._poll(lambda: not self._awaits_confirmations(), deadline)
 
+    async def _keep_draining_keys(self) -> None:
+        while not self._remoting.leaving:
+            movable = dict.fromkeys(self._select_movable(self._claims.iter_held()))
+            for cell in [cell for cell, key in self._draining.items() if not (key.is_running and cell in movable)]:
+                self._draining.pop(cell).close()
+            for cell in movable:
+                if cell.state is State.RUNNING and self._track_key(cell).advance():
+                    _move_key(cell)
+                    self._draining.pop(cell).close()
+            await self._clock.sleep(POLL_SECONDS)
+
+    def _track_key(self, cell: Cell) -> DrainingKey:
+        if cell not in self._draining:
+            from actors.remoting.keys.draining import DrainingKey  # needed only with a shared store
+
+            self._draining[cell] = DrainingKey(cell)
+        return self._draining[cell]
+
+    def _postpone_stream(self, cell: Cell, frame: Frame) -> bool:
+        is_movable = self._claims.holds(cell) and self._remoting.list_heirs(get_keyed_path(cell))
+        return bool(is_movable) and self._track_key(cell).postpone_stream(frame)
+
     async def _keep_moving_keys(self) -> None:
         while True:
             for cell in dict.fromkeys([*self._finishing, *self._select_movable(self._claims.iter_held())]):
@@ -84,14 +123,12 @@ class Handover:
             cell.hold_messages()
         if now >= deadline or not _has_unfinished_messages(cell):
             del self._finishing[cell]
-            manager = cell.parent and cell.parent.restart_manager
-            assert isinstance(manager, KeyedRestartManager), "only the actors of keys are claimed"
-            manager.move(cell)
+            _move_key(cell)
 
     def _select_movable(self, cells: Iterable[Cell]) -> list[Cell]:
         """Those of ``cells`` that belong to a key and have an heir."""
-        sharings = [peer.sharing for peer in self._remoting.peers.values()]
-        paths = {path for sharing in sharings for path in sharing.keyed_paths if sharing.can_take_keys(path)}
+        shared = {path for peer in self._remoting.peers.values() for path in peer.sharing.keyed_paths}
+        paths = set(filter(self._remoting.list_heirs, shared))
         return [cell for cell in cells if get_keyed_path(cell) in paths] if paths else []
 
     def _holds_movable_keys(self) -> bool:
@@ -107,6 +144,7 @@ class Handover:
             or remoting.has_opening_connections()
             or remoting.has_queued_messages()
             or remoting.has_forwarded_asks()
+            or remoting.has_open_streams()
             or any(peer.open_asks for peer in remoting.peers.values())
         )
 
@@ -117,6 +155,12 @@ class Handover:
                 return False
             await self._clock.sleep(POLL_SECONDS)
         return True
+
+
+def _move_key(cell: Cell) -> None:
+    manager = cell.parent and cell.parent.restart_manager
+    assert isinstance(manager, KeyedRestartManager), "only the actors of keys are claimed"
+    manager.move(cell)
 
 
 def _has_unfinished_messages(cell: Cell) -> bool:

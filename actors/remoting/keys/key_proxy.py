@@ -19,6 +19,7 @@ from actors.remoting.keys.connector import connect_to_holder
 from actors.remoting.keys.sharing import get_keyed_path
 from actors.remoting.peer import Peer
 from actors.remoting.remote_ask import RemoteAsk
+from actors.remoting.watches import DownPayload
 from actors.supervision import ChildSpec
 
 if TYPE_CHECKING:
@@ -62,7 +63,10 @@ class KeyProxy(Actor):
         cell, peer = self.context._cell, self._peer
         frame = self.context._require_current_frame("forward")
         correlation = read_call(frame[1])[0]
-        if self.context.system.remoting.leaving and self._can_asker_resend(correlation):
+        remoting = self.context.system.remoting
+        if remoting.draining and cell.watchers:
+            self._end_proxies_of_peers()
+        if (remoting.draining or remoting.leaving) and self._can_asker_resend(correlation):
             cell.system.answer_down(correlation, cell, Exit(MISSING, SYSTEM_STOPS))
             return ELSEWHERE
         if peer.sharing.leaving or not peer.alive:
@@ -71,6 +75,13 @@ class KeyProxy(Actor):
         if correlation in peer.asked:
             peer.redeliverable_frames[correlation] = frame
         return forwarded
+
+    def _end_proxies_of_peers(self) -> None:
+        """Make the peers that take this node for the holder ask the store again, so that no message goes in circles."""
+        cell = self.context._cell
+        for peer in self.context.system.remoting.peers.values():
+            if get_keyed_path(cell) in peer.sharing.keyed_paths:
+                peer.watched.end_watches_of(cell.watchers or (), DownPayload(MISSING, SYSTEM_STOPS))
 
     def _can_asker_resend(self, correlation: int) -> bool:
         """Whether the asker's node can send the ask to the next holder itself, so that this node need not stay."""
@@ -95,9 +106,10 @@ async def choose_host(remoting: Remoting, claims: Claims, cell: Cell, spec: Chil
     Raises ``StoreFailed``, ``Unreachable`` and ``PeerRefused``.
     """
     keyed_path = get_keyed_path(cell)
-    heirs = [peer for peer in remoting.peers.values() if remoting.leaving and peer.sharing.can_take_keys(keyed_path)]
-    if heirs:  # The heir takes the key, or knows who holds it.
+    if heirs := remoting.list_heirs(keyed_path):  # The heir takes the key, or knows who holds it.
         claims.release(cell)
+        if not remoting.leaving and claims.holds(cell):  # The heir would send the messages back.
+            return None
         return _build_proxy_spec(spec, heirs[zlib.crc32(cell.name.encode()) % len(heirs)])
     holder = await claims.claim(cell)
     if holder.node != remoting.system.name and holder.node not in remoting.peers:

@@ -1,7 +1,8 @@
 """What two connected nodes of a shared store tell each other about their keys.
 
 ``SHARE`` names a ``Keyed`` actor that both nodes run on the same store. With a prefix, the frame only says that the
-sender has begun or ceased to run that actor.
+sender has begun or ceased to run that actor. ``DRAINS`` in place of a name says that the sender wants no new keys, but
+still serves the keys that it holds. A node of 0.7.0 ignores it.
 
 ``LEAVE`` says that the sender stops, and wants
 no more forwarded messages. The other node answers each ``LEAVE`` with ``LEAVE_SEEN``, after all messages that it has
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 CONFIRM_SECONDS = 5.0
 """How long a stopping node waits for a ``LEAVE_SEEN``."""
 RUNS, STOPPED = "//runs/", "//stopped/"
+DRAINS = "//drains"
 
 
 class KeySharing:
@@ -38,6 +40,8 @@ class KeySharing:
         """The ``Keyed`` actors that the peer is known to run on the store of this node."""
         self.offered_paths: set[str] = set()
         """The ``Keyed`` actors that the peer says it runs on a shared store, which may be another one."""
+        self.draining = False
+        """Whether the peer has announced its drain."""
         self.leaving = False
         """Whether the peer has announced that it stops."""
 
@@ -66,6 +70,9 @@ class KeySharing:
         path = f"{RUNS if is_running else STOPPED}{keyed_path}"
         self._connection.write(wire.encode_frame(wire.SHARE, path.encode()))
 
+    def announce_drain(self) -> None:
+        self._connection.write(wire.encode_frame(wire.SHARE, DRAINS.encode()))
+
     def announce_leave(self) -> None:
         """Send ``LEAVE``. A peer that has missed one deadline gets no new deadline."""
         if not self._unconfirmed_leaves:
@@ -86,6 +93,8 @@ class KeySharing:
             self._unconfirmed_leaves = max(0, self._unconfirmed_leaves - 1)
         elif (path := payload.decode(errors="replace")) in self._system.cells:
             self.keyed_paths.add(path)
+        elif path == DRAINS:
+            self.draining = True
         elif path.startswith(RUNS) and len(self.offered_paths) < MAX_KNOWN_PATHS:
             self.offered_paths.add(path.removeprefix(RUNS))
         elif path.startswith(STOPPED):

@@ -1,0 +1,163 @@
+"""A draining system hands over each key when its running work has ended, and cuts none of that work."""
+
+import asyncio
+import itertools
+import random
+from contextlib import AsyncExitStack
+
+import pytest
+from structlog.testing import capture_logs
+
+from actors import Down, Mailbox, System, child
+from actors.testing import SharedMemoryStore
+from tests.actors.restarts.accounts import Book, ListEntries, Locate, Note
+from tests.actors.restarts.talkers import Talker, listen
+from tests.actors.restarts.test_handover import Systems, find, measure_stop, start_ask, start_pair
+
+ENDLESS = 10**6
+
+
+async def begin(work):
+    task = asyncio.create_task(work)
+    await asyncio.sleep(0.3)
+    return task
+
+
+async def test_an_idle_key_moves_at_once_and_no_new_key_is_taken_while_another_key_streams():
+    """SEMANTICS 24.10"""
+    async with start_pair(Talker, drain_seconds=30.0) as (systems, old, new):
+        talk = await begin(listen(find(new), 10))
+        stop = await begin(measure_stop(old))
+        assert "accounts/bob" not in systems.store.claims
+        for system, key in [(old, "bob"), (new, "bob"), (old, "eve")]:
+            assert await find(system, key).ask(Locate(), 1.0) == "new"
+        assert await talk == ["old"] * 10
+        assert await stop < 11.0
+
+
+@pytest.mark.parametrize("sender", ["old", "new"])
+async def test_a_new_stream_waits_for_the_next_holder_and_outlives_the_drain_of_the_key(sender):
+    """SEMANTICS 24.10, 7.8"""
+    async with start_pair(Talker, drain_seconds=30.0) as (_, old, new):
+        talk = await begin(listen(find(new), 8))
+        stop = await begin(old.stop())
+        assert await listen(find(old if sender == "old" else new), 12, timeout=20.0) == ["new"] * 12
+        assert await talk == ["old"] * 8
+        await stop
+
+
+async def test_an_endless_stream_makes_no_ask_and_no_stream_time_out():
+    """SEMANTICS 24.10"""
+    async with start_pair(Talker, drain_seconds=20.0) as (_, old, new):
+        endless = await begin(listen(find(new), ENDLESS))
+        stop = await begin(measure_stop(old))
+        assert await listen(find(new), 1) == await listen(find(new), 1, timeout=1.0) == ["old"]
+        assert await find(old).ask(Locate(), 0.1) == "old"
+        holders = []
+        while not stop.done():
+            holders.append(await find(new).ask(Locate()))
+            await asyncio.sleep(0.2)
+        assert holders[0] == "old"
+        assert await find(new).ask(Locate()) == "new"
+        assert 22.0 <= await stop < 23.0
+        with pytest.raises(Down):
+            await endless
+
+
+async def test_a_backlog_moves_after_the_running_handler():
+    """SEMANTICS 24.10"""
+    async with start_pair(Talker, drain_seconds=60.0) as (_, old, new):
+        asks = [start_ask(new, Book(number, 8.0), timeout=100.0) for number in range(5)]
+        await asyncio.sleep(0.3)
+        assert await measure_stop(old) < 9.0
+        assert await asyncio.gather(*asks) == list(range(5))
+        assert sorted(await find(new).ask(ListEntries())) == list(range(5))
+
+
+async def test_a_key_answers_again_when_its_running_handler_begins_a_later_reply():
+    """SEMANTICS 24.10"""
+
+    class Slow(Talker):
+        async def receive(self, message):
+            await self.context.clock.sleep(1.0 if isinstance(message, Book) else 0.0)
+            return await super().receive(message)
+
+    async with start_pair(Slow, drain_seconds=30.0) as (_, old, new):
+        asking = await begin(find(new).ask(Book(1, 20.0, later=True), 30.0))
+        stop = await begin(old.stop())
+        assert await find(new).ask(Locate()) == "old"
+        assert await asking == 1
+        await stop
+
+
+async def test_a_key_serves_its_waiting_streams_when_its_heir_stops_too():
+    """SEMANTICS 24.10"""
+    async with start_pair(Talker, drain_seconds=30.0) as (_, old, new):
+        talk = await begin(listen(find(old), 10))
+        stop = await begin(old.stop())
+        waiting = await begin(listen(find(old), 2, timeout=None))
+        await new.stop()
+        assert await asyncio.wait_for(waiting, 3.0) == ["old"] * 2
+        await asyncio.gather(talk, stop)
+
+
+async def test_waiting_streams_survive_a_crash_of_their_key():
+    """SEMANTICS 24.10"""
+    async with start_pair(Talker, drain_seconds=30.0) as (_, old, new):
+        endless = await begin(listen(find(new), ENDLESS))
+        stop = await begin(old.stop())
+        waiting = await begin(listen(find(new), 2, timeout=None))
+        old.kill("accounts/ann")
+        assert await waiting == ["new"] * 2
+        await asyncio.gather(endless, stop, return_exceptions=True)
+
+
+async def test_no_more_streams_wait_than_the_mailbox_holds():
+    """SEMANTICS 24.10"""
+    async with start_pair(child(Talker, mailbox=Mailbox(2)), drain_seconds=30.0) as (_, old, new):
+        talk = await begin(listen(find(new), 5))
+        stop = await begin(old.stop())
+        talks = [await begin(listen(find(new), 1, timeout=None)) for _ in range(3)]
+        assert await asyncio.gather(*talks) == [["new"], ["new"], ["old"]]
+        await asyncio.gather(talk, stop)
+
+
+async def test_an_actor_logs_once_that_it_has_reached_its_limit_of_streams():
+    """SEMANTICS 8.13"""
+    async with System(store=SharedMemoryStore()) as system:
+        talker = await system.spawn(Talker, "ann", later=3)
+        with capture_logs() as logs:
+            await asyncio.gather(*(listen(talker, 1) for _ in range(2)))
+            assert not logs
+            await asyncio.gather(*(listen(talker, 1) for _ in range(9)))
+    assert [(line["limit"], line["setting"]) for line in logs] == [(3, "later")]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(6))
+async def test_rolling_deploys_cut_no_stream_or_ask_and_lose_no_tell(seed):
+    """SEMANTICS 24.6, 24.10"""
+    chance, numbers, sent = random.Random(seed), itertools.count(), {key: [] for key in "uvwxyz"}
+    closing = asyncio.Event()
+
+    async def run_client(key):
+        while not closing.is_set():
+            account = find(chance.choice(serving), key)
+            sent[key] += [told := next(numbers), asked := next(numbers)]
+            await account.tell(Note(told))
+            book = account.ask(Book(asked, 5.0, later=chance.random() < 0.5), 30.0)
+            talk, _ = await asyncio.gather(listen(account, 5, timeout=30.0), book)
+            assert len(talk) == 5
+            await asyncio.sleep(chance.uniform(0.1, 1.0))
+
+    async with AsyncExitStack() as stack:
+        systems = Systems(stack, Talker, {"drain_seconds": 20.0})
+        serving = [await systems.start(f"first{number}") for number in range(3)]
+        clients = asyncio.gather(*map(run_client, sent))
+        for number in range(6):
+            await asyncio.sleep(chance.uniform(1.0, 12.0))
+            assert await measure_stop(serving.pop(0)) < 20.0
+            serving.append(await systems.start(f"next{number}"))
+        closing.set()
+        await clients
+        assert {key: sorted(await find(serving[0], key).ask(ListEntries())) for key in sent} == sent
