@@ -12,6 +12,7 @@ from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.label_indexes import LabelIndex, SelectorIndex
 from orchestrator.client.kinds import Kind
+from orchestrator.client.scope import EVERYTHING
 from orchestrator.client.view import PartDecoder, View
 
 Index = Callable[[View], Iterable[str]]
@@ -95,6 +96,12 @@ class Cache:
         """The cache includes all changes up to this revision."""
         self.synced = False
         """Whether the kind has been listed, or is known to be empty. If not, a missing object may still exist."""
+        self.scope = EVERYTHING
+        """The objects of the kind that the cache follows."""
+        self.refusal = ""
+        """Why the server refuses to list the kind for a controller that waits for it; "" if it does not refuse."""
+        self.is_required = False
+        """Whether a controller waits for the first list."""
         self.relisted_at = 0.0
         """When the objects were last listed again, in Unix seconds. The state may have gone back at that time."""
         self._views: dict[str, View] = {}
@@ -169,6 +176,13 @@ class Cache:
                 index.put(key, view.memoize(read_selector), view.namespace or None)
             self._selector_indexes[read_selector] = index
         return index.find_selecting(target.labels, target.meta.namespace)
+
+    def follows(self, metadata: Mapping[str, Any]) -> bool:
+        """Whether the cache gets an event for a write that leaves an object with this metadata."""
+        namespace = metadata.get("namespace", "")
+        return self.get(namespace, metadata["name"]) is not None or self.scope.contains(
+            namespace, metadata.get("labels")
+        )
 
     def has_index(self, index: str) -> bool:
         return index in self._functions

@@ -19,9 +19,12 @@ from orchestrator.client.cache import Change, MutableCache
 from orchestrator.client.client import Client, Listing
 from orchestrator.client.messages import InformerRequest, RequestProgress, Subscribed, WaitForSync
 from orchestrator.client.reflector import Reflector, ReflectorMessage, WatchQuery
+from orchestrator.client.served_kinds import describe_missing_kind, list_served_kinds
 from orchestrator.client.subscription import Subscriptions
 from orchestrator.store.protocol import Changes, Event
 
+QUIET_FAILURES = 4
+"""A missing kind is logged after this many attempts, about 0.5 s, because its definition may just have been applied."""
 RETRY_FLUSH_SECONDS = 0.02
 RETRY_FLUSH_MAX_SECONDS = 1.0
 """The longest delay before subscribers with a full mailbox are notified again.
@@ -51,6 +54,8 @@ class Informer(Reflector):
         """Whether a progress frame was requested and no frame has arrived since."""
         self._flush_scheduled = False
         self._flush_retries = 0
+        self._rejection: StatusError | None = None
+        """The server's 403 or 404 for the latest attempt."""
         self._sync_waiters: list[asyncio.Future[int]] = []
 
     async def receive(self, message: InformerRequest | RetryFlush | ReflectorMessage) -> Any:
@@ -78,23 +83,43 @@ class Informer(Reflector):
             await self._watch.credit(0)
 
     async def _list_and_watch(self) -> None:
+        self._rejection = None
         await super()._list_and_watch()
+        if self._rejection is not None and self._cache.is_required and not self._cache.synced:
+            await self._explain_rejection(self._rejection)
         self._client = self._later_client
         if self._progress_requested:
             await self._request_progress()
 
+    async def _explain_rejection(self, failure: StatusError) -> None:
+        """Ask discovery, because a client without cluster-wide rights also gets 403 for a kind that does not exist."""
+        cache, kind = self._cache, self._cache.kind
+        served = await list_served_kinds(self._client, kind)
+        found = next((other for other in served or () if other.resource == kind.resource), None)
+        if served is not None and found is None:
+            cache.refusal = describe_missing_kind(kind, served)
+            if self._failures > QUIET_FAILURES:
+                self.context.log.error("a controller waits for a kind", kind=kind.label, error=cache.refusal)
+        elif found is not None and not found.namespaced and cache.scope.namespace:
+            cache.scope = cache.scope._replace(namespace="")  # A kind that was given as text did not tell its scope.
+        else:
+            cache.refusal = f"{kind.label} cannot be listed: {failure}"
+
     def _on_watch_rejected(self, failure: StatusError) -> None:
+        if failure.code in (403, 404):
+            self._rejection = failure
         if failure.code == 403:
             self.context.log.warning("a permission is missing", kind=self._cache.kind.label, reason=str(failure))
         super()._on_watch_rejected(failure)
 
     def _build_watch_query(self) -> WatchQuery:
-        return WatchQuery(self._cache.kind)
+        return WatchQuery(self._cache.kind, *self._cache.scope)
 
     def _differs_from(self, listing: Listing) -> bool:
         return len(listing.items) != len(self._cache) or super()._differs_from(listing)
 
     async def _replace_objects(self, listing: Listing) -> None:
+        self._cache.refusal = ""
         if self._cache.statistics().relists:
             self._cache.relisted_at = self.context.clock.time()
             self._subscriptions.request_notification()  # A subscriber may wait for an event that will never come.

@@ -21,6 +21,7 @@ from orchestrator.client.kinds import Kind
 from orchestrator.client.messages import Enqueue, InformerRequest, RequestProgress, Subscribed, WaitForSync
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
+from orchestrator.client.scope import EVERYTHING, Scope
 from orchestrator.client.subscription import Keys, Subscriptions
 
 SpawnInformer = Callable[[Callable[[], Informer], str], Awaitable[Ref[InformerRequest]]]
@@ -63,6 +64,17 @@ class Informers:
         self._empty_prefixes: set[str] = set()
         """The ``Kind.prefix`` of each kind that is known to have no objects."""
         self._has_woken = asyncio.Event()
+        self._scopes: Mapping[str, Scope] = {}
+        self._limited: dict[frozenset[tuple[str, Scope]], Informers] = {}
+
+    def limit(self, scopes: Mapping[str, Scope]) -> Informers:
+        """Separate informers that follow only ``scopes``, by the label of a kind. Callers with equal scopes share them."""
+        key = frozenset(scopes.items())
+        if key not in self._limited:
+            limited = self._limited[key] = Informers(self._client, self._spawn)
+            limited._scopes, limited._names, limited._subscribers = scopes, self._names, self._subscribers
+            limited.on_subscribe = lambda kind: self.on_subscribe(kind)
+        return self._limited[key]
 
     async def cache(self, kind: Kind, indexes: Mapping[str, Index] | None = None, *, temporary: bool = False) -> Cache:
         """The cache of ``kind``, with ``indexes`` added to those of other callers. It may not be ``synced`` yet.
@@ -111,6 +123,8 @@ class Informers:
         """End the subscriptions of a stopped actor and its descendants. Their next start still counts as a restart."""
         for entry in self._entries.values():
             entry.subscriptions.remove_subtree(root)
+        for limited in self._limited.values():
+            limited.unsubscribe_subtree(root)
 
     async def notify_of_first_object(self, kind: Kind, ref: Ref[Enqueue]) -> None:
         """Send ``ref`` one ``Enqueue`` without keys as soon as ``kind`` has an object."""
@@ -168,11 +182,12 @@ class Informers:
     def _get_or_create_entry(self, kind: Kind) -> _InformerEntry:
         entry = self._entries.get(kind)
         if entry is None:
-            name = f"informer-{kind.label}"
+            name = f"informer-{kind.label}{'-limited' if self._scopes else ''}"
             while name in self._names:
                 name = f"{name}-{kind.version}"  # Another version of the kind already has an informer.
             self._names.add(name)
             cache = MutableCache(kind)
+            cache.scope = self._scopes.get(kind.label, EVERYTHING)
             entry = self._entries[kind] = _InformerEntry(name, cache, Subscriptions(cache))
             cache.synced = entry.is_dormant = kind.prefix in self._empty_prefixes
         return entry
@@ -244,4 +259,6 @@ class Informers:
 
 async def fetch_latest_revision(informers: Informers, kind: Kind) -> int:
     """Ask the server with the informers' client, because a controller may lack the right to list all namespaces."""
-    return (await informers._client.request(list_(kind, options=Options(limit=1)))).revision
+    entry = informers._entries.get(kind)
+    namespace = "" if entry is None else entry.cache.scope.namespace
+    return (await informers._client.request(list_(kind, namespace, Options(limit=1)))).revision

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
+from difflib import get_close_matches
 from functools import cache
 
 from orchestrator.api.schema import Resource, load_schema
-from orchestrator.client.client import decode_response
+from orchestrator.client.client import Client, decode_response
 from orchestrator.client.definitions import get_definition_summary
+from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import Request, Response, Target, Verb
 from orchestrator.client.view import View
@@ -22,12 +24,33 @@ async def discover_kinds(send: Callable[[Request], Awaitable[Response | None]], 
     """The kinds that the server's discovery lists for ``api_version``, by name. Empty if the server refuses."""
     group, _, version = api_version.rpartition("/")
     response = await send(Request(Verb.GET, Target(group, version, "")))
+    return {kind.kind: kind for kind in _read_kinds(response, group, version)}
+
+
+async def list_served_kinds(client: Client, kind: Kind) -> list[Kind] | None:
+    """The kinds in the group and version of ``kind``. None if the server does not tell."""
+    try:
+        response = await client.transport.request(Request(Verb.GET, Target(kind.group, kind.version, "")))
+    except TransportError:
+        return None
+    return None if response.code >= 400 and response.code != 404 else _read_kinds(response, kind.group, kind.version)
+
+
+def describe_missing_kind(kind: Kind, served: Iterable[Kind]) -> str:
+    """The error for a kind that is not among the ``served`` kinds of its group and version."""
+    plurals = [other.resource for other in served]
+    similar = get_close_matches(kind.resource.lower(), plurals, n=1)
+    remedy = f"did you mean {similar[0]}?" if similar else "check its spelling, or apply its CustomResourceDefinition"
+    return f"the server has no kind {kind.label}/{kind.version}; {remedy}"
+
+
+def _read_kinds(response: Response | None, group: str, version: str) -> list[Kind]:
     entries = decode_response(response).get("resources") if response and response.code < 400 else None
-    return {
-        entry["kind"]: Kind(group, version, entry["name"], entry["kind"], entry["namespaced"])
+    return [
+        Kind(group, version, entry["name"], entry["kind"], entry["namespaced"])
         for entry in entries or ()
         if "/" not in entry["name"]
-    }
+    ]
 
 
 def build_kind(resource: Resource) -> Kind:

@@ -41,6 +41,8 @@ class Evidence(msgspec.Struct, frozen=True):
     """What ``why`` says about the first unready pods, by their names."""
     reason: str = ""
     """What ``why`` says about an object that has no unready pods."""
+    controllers: Sequence[str] = ()
+    """What keeps controllers from doing their work."""
 
 
 class Unmet(AssertionError):
@@ -62,6 +64,7 @@ class Unmet(AssertionError):
         lines += format_unready_pod_lines(self.evidence)
         if self.evidence.reason:
             lines.append(f"  why: {self.evidence.reason}")
+        lines += [f"  controller {problem}" for problem in self.evidence.controllers]
         if self.evidence.steps:
             lines.append(f"  because: {format_cause_chain(self.evidence.steps)}")
         if self.evidence.trigger:

@@ -28,7 +28,12 @@ from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.reflector import WatchQuery
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY
-from orchestrator.controllers.framework.reconciler import list_busy_controllers, list_reported_generations
+from orchestrator.controllers.framework.reconciler import (
+    describe_failing_controllers,
+    describe_stalled_controllers,
+    list_busy_controllers,
+    list_reported_generations,
+)
 from orchestrator.embedding import kind_names
 from orchestrator.embedding.errors import NotServed, TimeIsReal
 from orchestrator.embedding.evidence import gather_evidence, has_lost_ready_pods
@@ -338,7 +343,9 @@ class ClusterVerbs:
             obstacle = f"it raises {type(is_met.error).__name__}: {is_met.error}"
         elif not obstacle and isinstance(is_met, FunctionGoal) and is_met.returns_none:
             obstacle = "it returns None, and a goal must return a true value"
-        evidence = msgspec.structs.replace(evidence, obstacle=obstacle)
+        key = f"{namespace or self.namespace}/{name}" if kind.namespaced else name
+        problems = describe_stalled_controllers(self.system) + describe_failing_controllers(self.system, kind, key)
+        evidence = msgspec.structs.replace(evidence, obstacle=obstacle, controllers=problems)
         raise Unmet(kind_names.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
 
     def _forget_deletions(self, deletions: Iterable[tuple[tuple[str, str, str], str]]) -> None:

@@ -3,18 +3,24 @@
 import asyncio
 import json
 import os
+import re
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
+import yaml
+from msgspec.structs import replace
+from structlog.testing import capture_logs
 
-from examples.controllers import certificates
-from orchestrator import Cluster, run_controllers
+from examples.controllers import certificates, websites
+from orchestrator import Cluster, Controller, Reference, run_controllers
 from orchestrator.cli.main import main
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.client.protocol import Options, Request, Verb
 from tests.oracle.record import TOKEN, run_kubernetes
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 SERVERS = ["podium", "kubernetes"] if os.environ.get("KUBE_APISERVER") else ["podium"]
@@ -103,3 +109,44 @@ async def test_a_controller_reconciles_under_a_lease(kubeconfig, podium, tmp_pat
         running.cancel()
         with suppress(asyncio.CancelledError):
             await running
+
+
+class ShopSites(websites.Sites, namespace="shop", labels={"secrets": "example.com/login"}):
+    pass
+
+
+class Misspelt(Controller, kind="sites.example.com/v1", namespace="shop"):
+    login = Reference("secret", name=lambda site: "login")
+
+
+async def test_a_controller_with_only_the_role_of_the_guide_follows_a_secret(kubeconfig, podium, tmp_path):
+    guide = (Path(__file__).parents[2] / "docs/guides/write-a-controller.md").read_text()
+    site = {"apiVersion": "example.com/v1", "kind": "Site", "metadata": {"name": "web", "namespace": "shop"}}
+    podium("create namespace shop")
+    role = re.search(r"```yaml\n(.*?)```", guide, re.DOTALL)[1]
+    for document in (websites.DEFINITION, role, yaml.safe_dump(site | {"spec": {"secretName": "login"}})):
+        (tmp_path / "a.yaml").write_text(document)
+        podium(f"apply -f {tmp_path}/a.yaml")
+        podium("wait crd/sites.example.com --for condition=Established")
+    podium("create rolebinding sites -n shop --role sites --user ada")
+    podium("create secret generic login -n shop")
+    access = replace(load_kubeconfig(kubeconfig), impersonation=(("Impersonate-User", "ada"),))
+    with capture_logs() as logs:
+        running = asyncio.create_task(run_controllers(ShopSites, Misspelt, access=access))
+        try:
+            for change, ready in [
+                ("get secret login", False),
+                ("label secret login example.com/login=a", True),
+                ("label secret login example.com/login-", False),
+                ("label secret login example.com/login=b", True),
+                ("delete secret login", False),
+            ]:
+                await asyncio.to_thread(podium, f"{change} -n shop")
+                await asyncio.to_thread(podium, f"wait site/web -n shop --for condition=Ready={ready} --timeout 60s")
+            await wait_until(lambda: any(line["log_level"] == "error" for line in logs), timeout_seconds=60)
+        finally:
+            running.cancel()
+            with suppress(asyncio.CancelledError):
+                await running
+    errors = {line["error"] for line in logs if line["log_level"] == "error"}
+    assert errors == {"the server has no kind secret/v1; did you mean secrets?"}

@@ -11,6 +11,7 @@
 | ``status_pacer`` | merges status updates that follow each other closely |
 | ``outcome`` | what a reconcile returns: done, requeue, retry |
 | ``freshness`` | delays a key until the caches contain its own writes |
+| ``scopes`` | limits the caches of a controller to a namespace and to labels |
 | ``keys`` | which keys a change triggers |
 | ``ownership`` | owner references, adoption and release |
 | ``dependents`` | keeps a summary of each workload's pods or Jobs up to date |

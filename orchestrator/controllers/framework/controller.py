@@ -20,7 +20,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import Kind, find_kind, parse_kind
 from orchestrator.client.protocol import Request
 from orchestrator.client.requests import delete, patch
-from orchestrator.client.served_kinds import discover_kinds
+from orchestrator.client.served_kinds import describe_missing_kind, discover_kinds, list_served_kinds
 from orchestrator.client.view import View
 from orchestrator.controllers.framework import actions
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys
@@ -28,6 +28,7 @@ from orchestrator.controllers.framework.outcome import DONE, Outcome, list_faile
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.reconciler import Reconciler
 from orchestrator.controllers.framework.references import ReferenceTracker, find_references
+from orchestrator.controllers.framework.scopes import ByKind
 
 MIN_REQUEUE_SECONDS = 1.0
 """The delay for a ``RequeueAt`` whose time has already passed, so that a faulty plan does not cause a busy loop."""
@@ -48,7 +49,8 @@ class Controller(Reconciler):
     """A controller of one kind.
 
     ``class Certificates(Controller, kind="certificates.example.com/v1")`` with ``owns = ["secrets"]`` and a ``plan`` is
-    complete.
+    complete. The class keywords ``namespace="shop"`` and ``labels={"secrets": "app=shop"}`` limit the objects that the
+    controller caches. ``namespace`` may also be a dict by kind.
     """
 
     owns: ClassVar[Sequence[Kind | str]] = ()
@@ -58,8 +60,16 @@ class Controller(Reconciler):
     manager: ClassVar[str] = "podium-controller"
     """The field manager of what ``Apply`` writes."""
 
-    def __init_subclass__(cls, kind: Kind | str | None = None, **options: Any) -> None:
+    def __init_subclass__(
+        cls,
+        kind: Kind | str | None = None,
+        *,
+        namespace: str | ByKind | None = None,
+        labels: ByKind | None = None,
+        **options: Any,
+    ) -> None:
         super().__init_subclass__(**options)
+        cls._scopes = cls._scopes.override(cls.__name__, namespace, labels)
         if kind is not None:
             cls.kind = parse_kind(kind) if isinstance(kind, str) else kind
 
@@ -77,8 +87,7 @@ class Controller(Reconciler):
 
     def watches(self) -> Sequence[WatchedKind]:
         """The controller's own kind, the kinds in ``owns``, and the kinds of its ``Reference`` attributes."""
-        owns = [self.owns] if isinstance(self.owns, str) else self.owns
-        owned = [parse_kind(kind) if isinstance(kind, str) else kind for kind in owns]
+        owned = self.__list_owned_kinds()
         keys = owner_keys(self.kind) if self.kind.kind else self._list_owner_keys
         watched = [WatchedKind(self.kind, own_keys), *(WatchedKind(kind, keys) for kind in owned)]
         return watched if self.__references is None else [*watched, *self.__references.watch(watched)]
@@ -220,8 +229,24 @@ class Controller(Reconciler):
                 # The garbage collector would delete the object at once.
                 raise ValueError(f"Apply: {view.key} cannot own an object in another namespace; pass owned=False")
             metadata["ownerReferences"] = [build_controller_reference(view)]
-        written = await self.client.apply(kind, {**obj, "metadata": metadata}, manager=self.manager)
-        self.expect(key, kind, int(written["metadata"]["resourceVersion"]))
+        try:
+            written = await self.client.apply(kind, {**obj, "metadata": metadata}, manager=self.manager)
+        except StatusError as error:
+            served = await list_served_kinds(self.client, kind) if error.code in (403, 404) else None
+            if served is not None and all(other.resource != kind.resource for other in served):
+                raise errors.status(404, "NotFound", f"Apply: {describe_missing_kind(kind, served)}") from error
+            raise
+        if (cache := self.caches.get(kind.label)) is None or cache.follows(written["metadata"]):
+            self.expect(key, kind, int(written["metadata"]["resourceVersion"]))
+        elif owned and any(other.label == kind.label for other in self.__list_owned_kinds()):
+            raise ValueError(
+                f"Apply: {type(self).__name__} would never observe {kind.label}/{metadata['name']}, "
+                f"which is outside its limits: {cache.scope}"
+            )
+
+    def __list_owned_kinds(self) -> list[Kind]:
+        owns = [self.owns] if isinstance(self.owns, str) else self.owns
+        return [parse_kind(kind) if isinstance(kind, str) else kind for kind in owns]
 
     @cached_property
     def _discovered_kinds(self) -> dict[str, dict[str, Kind]]:

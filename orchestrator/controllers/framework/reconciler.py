@@ -15,10 +15,11 @@ import msgspec
 
 from actors import Actor, System
 from actors.trace import Trace
+from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.callbacks import describe_value, list_results
 from orchestrator.client.cache import Cache, Index
-from orchestrator.client.client import Client
+from orchestrator.client.client import Client, decode_response
 from orchestrator.client.errors import TransportError
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import Kind
@@ -33,6 +34,7 @@ from orchestrator.client.metrics.components import (
 from orchestrator.client.metrics.queues import collect_queue_samples
 from orchestrator.client.protocol import Request, Response
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
+from orchestrator.client.scope import EVERYTHING
 from orchestrator.client.subscription import no_keys
 from orchestrator.client.view import View
 from orchestrator.client.workqueue import BACKOFF_MAX_SECONDS, QueueStatistics, WorkItem, WorkQueue
@@ -40,6 +42,7 @@ from orchestrator.controllers.framework.freshness import STALE_SECONDS, Freshnes
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.pace import Pace
+from orchestrator.controllers.framework.scopes import Scopes
 from orchestrator.controllers.framework.status_pacer import StatusPacer
 from orchestrator.controllers.framework.time_slice import TimeSlice
 from orchestrator.health import BackgroundWork
@@ -82,6 +85,7 @@ class Reconciler(Actor):
     """Minimum time between two reconciles of one key: changes in between are handled by the later one together."""
     _burst: ClassVar[int] = 0
     """How often in a row a key is exempt from ``pace_seconds``, unless the controller is under load."""
+    _scopes: ClassVar[Scopes] = Scopes()
     status_interval_seconds: ClassVar[float] = 0.0
     """Minimum time between two status updates of one key under load, for a controller that uses ``status_pacer``."""
 
@@ -109,6 +113,8 @@ class Reconciler(Actor):
         self._failed = 0
         self._crashed = 0
         self._last_error = ""
+        self._retry_reasons: dict[str, str] = {}
+        """By key: why its latest reconcile has failed."""
 
     # -- for subclasses to define ---------------------------------------------------------------------------------
 
@@ -150,10 +156,18 @@ class Reconciler(Actor):
             self._freshness.record_lost_response(key)
             raise
         self.status_pacer.record_write_duration(self.context.clock.monotonic() - started_at)
-        self.expect(key, kind, max((get_committed_revision(response) for response in responses), default=0))
+        visible = (response for response in responses if self._will_be_cached(kind, response.object))
+        self.expect(key, kind, max(map(get_committed_revision, visible), default=0))
         if refusals := [response for response in responses if response.code >= 400]:
             self._record_refusals(key, refusals)
         return responses
+
+    def _will_be_cached(self, kind: Kind, written: EncodedObject | None) -> bool:
+        """False for a write outside the scope of the cache, which gets no event for it."""
+        cache = self.caches.get(kind.label)
+        if cache is None or written is None or cache.scope == EVERYTHING:
+            return True
+        return cache.follows(decode_response(Response(200, object=written))["metadata"])
 
     def _record_refusals(self, key: str, refusals: list[Response]) -> None:
         if any(response.code >= 500 for response in refusals):  # The server may have failed after the commit.
@@ -173,9 +187,8 @@ class Reconciler(Actor):
         self.recorder.event(build_involved_object(kind, view), WARNING if warning else NORMAL, reason, message)
 
     def statistics(self) -> ControllerStatistics:
-        return ControllerStatistics(
-            self._reconciled, self._failed, self._crashed, self._last_error, self.queue.statistics()
-        )
+        error = next((cache.refusal for cache in self.caches.values() if cache.refusal), self._last_error)
+        return ControllerStatistics(self._reconciled, self._failed, self._crashed, error, self.queue.statistics())
 
     def measure_workload(self) -> Workload:
         """The backlog and the CPU time of this controller, as ``podium status`` shows them."""
@@ -194,13 +207,18 @@ class Reconciler(Actor):
         self.status_pacer = StatusPacer(self.context.clock, self.status_interval_seconds)
         register_component(self)
         self.context.system.clock_jumps.add_listener(self._handle_clock_jump)
-        if self.informers.is_subscribed(self.context.ref):
-            self._catching_up = True
-            self.context.task(self._catch_up_after_restart(), "catch up")
+        self._catching_up = self.informers.is_subscribed(self.context.ref)
         reads, self_ref = self.reads(), self.context.ref
         watches = list_results(self.watches(), WatchedKind, f"{type(self).__name__}.watches", "a WatchedKind")
-        for kind, indexes in [*reads.items(), *((watched.kind, watched.indexes) for watched in watches)]:
-            self.caches[kind.label] = await self.informers.cache(kind, indexes)
+        needed = [*reads.items(), *((watched.kind, watched.indexes) for watched in watches)]
+        if scopes := self._scopes.resolve(type(self).__name__, (kind for kind, _ in needed)):
+            self.informers = self.informers.limit(scopes)
+            self._freshness = FreshnessTracker(self.informers, self.kind, self.caches)
+        for kind, indexes in needed:
+            cache = self.caches[kind.label] = await self.informers.cache(kind, indexes)
+            cache.is_required = True
+        if self._catching_up:
+            self.context.task(self._catch_up_after_restart(), "catch up")
         # Key functions read from the caches, so all caches must exist before the first subscription calls one.
         for kind in reads:
             await self.informers.subscribe(kind, self_ref, no_keys, tag="reads")
@@ -326,11 +344,14 @@ class Reconciler(Actor):
         if outcome.retry:
             self._failed += 1
             self._last_error = f"{key}: {outcome.reason}"
+            self._retry_reasons[key] = outcome.reason
             delay = self.queue.retry(key, item.causes)
             if self.queue.failures(key) > MAX_QUIET_FAILURES:
                 self.context.log.warning("reconcile fails", key=key, reason=outcome.reason, again_seconds=delay)
             return
         self.queue.forget(key)
+        if self._retry_reasons:
+            self._retry_reasons.pop(key, None)
         if outcome.after_seconds is not None:
             postponed = outcome.after_seconds < SHORT_DELAY_SECONDS
             self.queue.add_after(key, outcome.after_seconds, item.causes if postponed else ())
@@ -361,6 +382,25 @@ def get_committed_revision(response: Response) -> int:
 def list_busy_controllers(system: System) -> list[str]:
     """The paths of the controllers that are reconciling a key, or have a key that is ready for it."""
     return [controller.context.path for controller in _list_reconcilers(system) if controller._running_workers]
+
+
+def describe_stalled_controllers(system: System) -> list[str]:
+    """Which controllers reconcile nothing because the server refuses a kind, and why."""
+    return [
+        f"{type(controller).__name__} has not started: {cache.refusal}"
+        for controller in _list_reconcilers(system)
+        for cache in controller.caches.values()
+        if cache.refusal
+    ]
+
+
+def describe_failing_controllers(system: System, kind: Kind, key: str) -> list[str]:
+    """Which controllers of ``kind`` retry the object ``key``, and why."""
+    return [
+        f"{type(controller).__name__} fails: {controller._retry_reasons[key]}"
+        for controller in _list_reconcilers(system)
+        if controller.kind.label == kind.label and key in controller._retry_reasons
+    ]
 
 
 def list_reported_generations(system: System, kind: Kind, key: str) -> list[tuple[str, int]]:

@@ -119,9 +119,13 @@ class ReferenceTracker:
         namespace = (reference._read_namespace and reference._read_namespace(view)) or view.namespace
         if reference._read_names is not None:
             names = list_results(reference._read_names(view), str, attribute, "a name")
+            if any(names):
+                _require_watched(cache, namespace, attribute)
             return self._read_named(view.key, cache, namespace, names)
         assert reference._read_selector is not None
         selector = _parse_selector(attribute, reference._read_selector(view))
+        if selector != NOTHING:
+            _require_watched(cache, namespace, attribute)
         return self._read_selected(view.key, cache, namespace, selector, attribute)
 
     def _read_named(self, reader: str, cache: Cache, namespace: str, names: Sequence[str]) -> list[View]:
@@ -145,6 +149,14 @@ def find_references(controller: type) -> dict[str, Reference]:
     """The ``Reference`` attributes of a class and its bases, by name."""
     attributes = {name: value for base in reversed(controller.__mro__) for name, value in vars(base).items()}
     return {name: value for name, value in attributes.items() if isinstance(value, Reference)}
+
+
+def _require_watched(cache: Cache, namespace: str, attribute: str) -> None:
+    """Without this check, the objects of another namespace would seem not to exist."""
+    if namespace and cache.scope.namespace not in ("", namespace):
+        raise ValueError(
+            f"{attribute}: the controller watches {cache.kind.label} only in {cache.scope.namespace}, not in {namespace}"
+        )
 
 
 def _is_namespaced(cache: Cache) -> bool:
