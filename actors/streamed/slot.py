@@ -14,7 +14,6 @@ from actors.codec import Codec, Frame
 from actors.encoding.typed import TypedCodec
 from actors.errors import UNHANDLED, Refused
 from actors.message import STREAM_MARK, Streamed, find_type_argument, type_name
-from actors.ref import DEFAULT_ASK_SECONDS
 
 WINDOW_ITEMS = 64
 WINDOW_BYTES = 1 << 20
@@ -44,12 +43,12 @@ def get_item_codec(codec: Codec, cls: type) -> TypedCodec:
     return codec.get_typed_codec(find_type_argument(cls, Streamed), f"{cls.__qualname__} item")
 
 
-def read_open_timeout(frame: Frame) -> float:
-    """How long the reader waits for its stream to open. A timeout other than the default ends the envelope."""
+def read_open_timeout(frame: Frame, default: float) -> float:
+    """How long the reader waits for its stream to open: the envelope's third value, which 0.7.0 does not send."""
     match msgpack.unpackb(frame[0]):
         case [_, _, float(seconds)]:
             return seconds
-    return DEFAULT_ASK_SECONDS
+    return default
 
 
 class StreamAsk:
@@ -70,11 +69,11 @@ class StreamAsk:
     def add_done_callback(self, function: Callable[[Any], object]) -> None:
         self.reply.add_done_callback(function)
 
-    def send(self, body: bytes, *, urgent: bool, timeout: float | None = DEFAULT_ASK_SECONDS) -> None:
+    def send(self, body: bytes, *, urgent: bool, timeout: float | None = None) -> None:
         """Send the encoded message. The caller enforces ``timeout``, and must call ``close``."""
         system, (sender, trace) = self.ref._system, self.ref._describe_sender()
-        own_timeout = () if timeout == DEFAULT_ASK_SECONDS else (math.inf if timeout is None else float(timeout),)
-        envelope = system.codec.encode_raw((STREAM_MARK + type_name(self.message_type), sender, *own_timeout))
+        seconds = math.inf if timeout is None else float(timeout)
+        envelope = system.codec.encode_raw((STREAM_MARK + type_name(self.message_type), sender, seconds))
         self._ask = system.asks.open(None, trace, self)
         self._room = self.ref._deliver_frame((envelope, self._ask[1], body), urgent)
 

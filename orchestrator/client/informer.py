@@ -83,10 +83,10 @@ class Informer(Reflector):
             await self._watch.credit(0)
 
     async def _list_and_watch(self) -> None:
-        self._rejection = None
         await super()._list_and_watch()
-        if self._rejection is not None and self._cache.is_required and not self._cache.synced:
-            await self._explain_rejection(self._rejection)
+        rejection, self._rejection = self._rejection, None
+        if rejection is not None and self._cache.is_required and not self._cache.synced:
+            await self._explain_rejection(rejection)
         self._client = self._later_client
         if self._progress_requested:
             await self._request_progress()

@@ -68,7 +68,7 @@ class Informers:
         self._limited: dict[frozenset[tuple[str, Scope]], Informers] = {}
 
     def limit(self, scopes: Mapping[str, Scope]) -> Informers:
-        """Separate informers that follow only ``scopes``, by the label of a kind. Callers with equal scopes share them."""
+        """Separate informers that follow only ``scopes``, by the label of a kind. Equal scopes share them."""
         key = frozenset(scopes.items())
         if key not in self._limited:
             limited = self._limited[key] = Informers(self._client, self._spawn)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
-from difflib import get_close_matches
 from functools import cache
 
 from orchestrator.api.schema import Resource, load_schema
@@ -38,6 +37,8 @@ async def list_served_kinds(client: Client, kind: Kind) -> list[Kind] | None:
 
 def describe_missing_kind(kind: Kind, served: Iterable[Kind]) -> str:
     """The error for a kind that is not among the ``served`` kinds of its group and version."""
+    from difflib import get_close_matches  # Only failures need it.
+
     plurals = [other.resource for other in served]
     similar = get_close_matches(kind.resource.lower(), plurals, n=1)
     remedy = f"did you mean {similar[0]}?" if similar else "check its spelling, or apply its CustomResourceDefinition"

@@ -11,6 +11,7 @@ The node sends no ``LEAVE`` yet, so its peers go on forwarding, and a key can an
 
 from __future__ import annotations
 
+import asyncio
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -18,7 +19,7 @@ from actors._core.call import read_call
 from actors._core.cell import Cell, State
 from actors._core.drain import has_work, walk_subtree
 from actors.codec import Frame, UrgentFrame
-from actors.ref import Ref
+from actors.ref import DEFAULT_ASK_SECONDS, Ref
 from actors.streamed.slot import read_open_timeout
 
 if TYPE_CHECKING:
@@ -35,7 +36,8 @@ class DrainingKey:
         self._cell = cell
         self._actor: Any = cell.actor
         self._system: Runtime = cell.system
-        self._is_held = False
+        self._is_held = self._is_closed = False
+        self._observed_tasks: set[asyncio.Future[Any]] = set()
         self._empty_at = cell.system.clock.monotonic()  # No queued message has arrived before this time.
         self._waiting: list[tuple[Frame, float]] = []  # the streams, and until when each may wait
         self._admitted: set[int] = set()  # the correlation IDs of streams that cannot wait longer
@@ -54,7 +56,7 @@ class DrainingKey:
         is_part_of_running_work = f"{sender}/".startswith(f"{cell.path}/")
         if is_part_of_running_work or len(self._waiting) >= cell.box.capacity:
             return False
-        self._waiting.append((frame, self._empty_at + WAIT_SHARE * read_open_timeout(frame)))
+        self._waiting.append((frame, self._empty_at + WAIT_SHARE * read_open_timeout(frame, DEFAULT_ASK_SECONDS)))
         return True
 
     def advance(self) -> bool:
@@ -66,6 +68,10 @@ class DrainingKey:
             self._waiting = [entry for entry in self._waiting if entry[1] > now]
             self._admitted.update(read_call(frame[1])[0] for frame in due)
             self._put_back(due)
+        for task in cell.tasks or ():
+            if task not in self._observed_tasks:
+                self._observed_tasks.add(task)
+                task.add_done_callback(self._on_task_done)
         self._set_held(not self._has_background_work())
         return self._is_held and cell.worker is None and not cell.signals
 
@@ -73,8 +79,15 @@ class DrainingKey:
         """Give the waiting streams to the key's actor, wherever it runs next, and let a running instance continue."""
         if self.is_running:
             self._set_held(False)
+        self._is_closed = True
         frames, self._waiting = [frame for frame, _ in self._waiting], []
         self._put_back(frames)
+
+    def _on_task_done(self, task: asyncio.Future[Any]) -> None:
+        """Hold the mailbox before the asker of the last reply can send its next ask."""
+        self._observed_tasks.discard(task)
+        if self.is_running and not self._is_closed:
+            self._set_held(not self._has_background_work())
 
     def _has_background_work(self) -> bool:
         cell = self._cell

@@ -154,9 +154,8 @@ def find_references(controller: type) -> dict[str, Reference]:
 def _require_watched(cache: Cache, namespace: str, attribute: str) -> None:
     """Without this check, the objects of another namespace would seem not to exist."""
     if namespace and cache.scope.namespace not in ("", namespace):
-        raise ValueError(
-            f"{attribute}: the controller watches {cache.kind.label} only in {cache.scope.namespace}, not in {namespace}"
-        )
+        limit = f"{cache.kind.label} only in {cache.scope.namespace}"
+        raise ValueError(f"{attribute}: the controller watches {limit}, not in {namespace}")
 
 
 def _is_namespaced(cache: Cache) -> bool:

@@ -11,8 +11,8 @@ from structlog.testing import capture_logs
 from actors import Down, Mailbox, System, child
 from actors.testing import SharedMemoryStore
 from tests.actors.restarts.accounts import Book, ListEntries, Locate, Note
+from tests.actors.restarts.pairs import Systems, find, measure_stop, start_ask, start_pair
 from tests.actors.restarts.talkers import Talker, listen
-from tests.actors.restarts.test_handover import Systems, find, measure_stop, start_ask, start_pair
 
 ENDLESS = 10**6
 
@@ -74,6 +74,21 @@ async def test_a_backlog_moves_after_the_running_handler():
         assert sorted(await find(new).ask(ListEntries())) == list(range(5))
 
 
+async def test_a_key_moves_between_two_later_replies_that_follow_each_other_at_once():
+    """SEMANTICS 24.10"""
+    async with start_pair(Talker, drain_seconds=30.0) as (systems, old, _):
+
+        async def ask_twice():
+            return [await find(old).ask(Book(number, 5.003, later=True), 30.0) for number in range(2)]
+
+        asking = await begin(ask_twice())
+        stop = await begin(old.stop())
+        await asyncio.sleep(6.0)
+        assert systems.store.claims["accounts/ann"].node == "new"
+        assert await asking == [0, 1]
+        await stop
+
+
 async def test_a_key_answers_again_when_its_running_handler_begins_a_later_reply():
     """SEMANTICS 24.10"""
 
@@ -125,7 +140,7 @@ async def test_no_more_streams_wait_than_the_mailbox_holds():
 async def test_an_actor_logs_once_that_it_has_reached_its_limit_of_streams():
     """SEMANTICS 8.13"""
     async with System(store=SharedMemoryStore()) as system:
-        talker = await system.spawn(Talker, "ann", later=3)
+        talker = await system.spawn(Talker, "ann", name="ann", later=3)
         with capture_logs() as logs:
             await asyncio.gather(*(listen(talker, 1) for _ in range(2)))
             assert not logs
@@ -161,3 +176,29 @@ async def test_rolling_deploys_cut_no_stream_or_ask_and_lose_no_tell(seed):
         closing.set()
         await clients
         assert {key: sorted(await find(serving[0], key).ask(ListEntries())) for key in sent} == sent
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(6))
+async def test_systems_that_drain_at_once_lose_no_message(seed):
+    """SEMANTICS 24.6, 24.10"""
+    chance, sent = random.Random(seed), {key: [] for key in "uvwxyz"}
+    async with AsyncExitStack() as stack:
+        systems = Systems(stack, Talker, {"drain_seconds": 20.0})
+        *leaving, staying = everyone = [await systems.start(name) for name in "abcd"]
+        for system in everyone:  # Each system stays busy with a key of its own, and knows the others.
+            await find(system, system.name).ask(Locate())
+        for system, other in itertools.permutations(everyone, 2):
+            await find(system, other.name).ask(Locate())
+        for key in sent:
+            await find(chance.choice(leaving), key).ask(Locate())
+        work = [await begin(listen(find(staying, system.name), 8)) for system in leaving]
+        work += [asyncio.create_task(system.stop()) for system in leaving]
+        for number in range(0, 300, 2):
+            account = find(chance.choice(everyone), key := chance.choice(list(sent)))
+            sent[key] += [number, number + 1]
+            await account.tell(Note(number))
+            work.append(asyncio.create_task(account.ask(Book(number + 1))))
+            await asyncio.sleep(chance.uniform(0.0, 0.02))
+        await asyncio.gather(*work)
+        assert {key: sorted(await find(staying, key).ask(ListEntries())) for key in sent} == sent

@@ -40,11 +40,14 @@ class Service(AsyncExitStack):
         self.outcomes = defaultdict(Counter)
         self.booked = defaultdict(set)
         self.is_closing = False
+        self.deploys = 0
+        self.failing_deploys = set()
 
     async def start_worker(self, tree):
         with socket.create_server(("127.0.0.1", 0)) as listener:
             command = [sys.executable, "-m", "uvicorn", "tests.actors.restarts.web:app", "--log-level", "warning"]
-            process = subprocess.Popen(
+            process = await asyncio.to_thread(
+                subprocess.Popen,
                 [*command, "--fd", str(listener.fileno())],
                 cwd=tree,
                 env={**self.environment, "PYTHONPATH": f"{tree}{os.pathsep}{CURRENT_TREE}"},
@@ -63,7 +66,9 @@ class Service(AsyncExitStack):
     async def send(self, kind, key):
         outcome = await self.fetch(f"{kind}/{key}/{(number := next(self.numbers))}")
         self.outcomes[key.rstrip("0123")][outcome] += 1
-        if outcome == "complete" and kind != "stream":
+        if outcome != "complete":
+            self.failing_deploys.add(self.deploys)
+        elif kind != "stream":
             self.booked[key].add(number)
 
     async def send_with_pauses(self, kind, key):
@@ -87,7 +92,9 @@ class Service(AsyncExitStack):
                 if has_busy_keys:
                     clients.create_task(self.send_overlapping(kind, f"busy-{kind}"))
             for tree in versions[1:]:
-                for address, process in await asyncio.gather(*(self.start_worker(tree) for _ in range(3))):
+                successors = await asyncio.gather(*(self.start_worker(tree) for _ in range(3)))
+                self.deploys += 1
+                for address, process in successors:
                     old = self.workers.pop(next(iter(self.workers)))
                     self.workers[address] = process
                     await asyncio.sleep(1.0)  # The old worker reads the requests that are under way.
@@ -114,4 +121,5 @@ async def test_three_rolling_deploys_cut_only_later_replies_that_overlap_without
 async def test_an_upgrade_and_a_rollback_lose_and_repeat_no_ask(url, trees):  # noqa: F811
     async with Service(url, "versions") as service:
         await service.deploy([trees["release"], trees["current"], trees["release"]], has_busy_keys=False)
+        assert service.failing_deploys <= {1}, "only the workers of the release may cut their work"
         assert all(outcomes.keys() <= {"complete", "Down"} for outcomes in service.outcomes.values())
