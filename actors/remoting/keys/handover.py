@@ -49,7 +49,7 @@ class Handover:
         """Until ``begin``, each key that has an heir moves as soon as its running work has ended."""
         self._remoting.announce_drain()
         self._claims.postpone_stream = self._postpone_stream
-        self._system.create_task(self._keep_draining_keys(), "drain keys")
+        self._system.loops.start("handover", self._keep_draining_keys, "drain keys")
 
     def has_work(self) -> bool:
         """Whether the drain has to wait for a key to move, or for a stream from the holder of a key."""

@@ -202,3 +202,21 @@ async def test_systems_that_drain_at_once_lose_no_message(seed):
             await asyncio.sleep(chance.uniform(0.0, 0.02))
         await asyncio.gather(*work)
         assert {key: sorted(await find(staying, key).ask(ListEntries())) for key in sent} == sent
+
+
+async def test_keys_move_during_the_drain_after_its_loop_has_crashed():
+    """SEMANTICS 24.10"""
+    failures = [RuntimeError("unexpected")]
+
+    class Faulty(Talker):
+        def _has_work(self):
+            if asyncio.current_task().get_name().endswith("drain keys") and failures:
+                raise failures.pop()
+            return False
+
+    async with start_pair(Faulty, drain_seconds=30.0) as (_, old, new):
+        talk = await begin(listen(find(new), 10))
+        stop = await begin(old.stop())
+        assert await find(new, "bob").ask(Locate(), 1.0) == "new"
+        assert old.loops.failures["handover"] == 1
+        await asyncio.gather(talk, stop)
