@@ -59,8 +59,8 @@ class Machine:
         self.network = LoopbackNetwork(os.getpid())
         self.kit = self.create_kit()
 
-    def create_kit(self) -> RuntimeKit:
-        script = Program(("/usr/bin/python3", str(self.home / "project/scripts/run.py")))
+    def create_kit(self, script: Program | None = None) -> RuntimeKit:
+        script = script or Program(("/usr/bin/python3", str(self.home / "project/scripts/run.py")))
         images = ImagePrograms({"app": Program((str(self.home / "venv/bin/app"),)), "script": script})
         isolation = IsolationPolicy(self.kernel, (self.data_dir,))
         runtime = ProcessRuntime(self.data_dir / "pods", images, self.network, isolation)

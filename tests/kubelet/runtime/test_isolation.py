@@ -15,6 +15,7 @@ import pytest
 
 from orchestrator.kubelet.mountinfo import find_aliases
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.process.images import Program
 from orchestrator.kubelet.runtime.process.isolation.landlock import SCOPES_ABI
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
@@ -314,6 +315,62 @@ async def test_a_strictly_confined_command_writes_to_its_own_terminal_by_name(ma
     output = b"".join([data async for _, data in session.output()])
     await session.close()
     assert output.strip() == b"hello"
+
+
+@with_namespaces
+@pytest.mark.parametrize("user", [None, pytest.param(1000, marks=needs_root)])
+async def test_a_strictly_confined_container_writes_to_its_own_run_directory(machine, user):
+    container_id = await machine.start_pod(pod=BY_DEFAULT, user=user)
+    assert await machine.run_script(container_id, "echo 7 >/var/run/podium-test.pid; cat /run/podium-test.pid") == "7\n"
+    assert await machine.run_script(await run_container(machine.kit, name="other"), "cat /run/podium-test.pid") == ""
+
+
+@with_namespaces
+@pytest.mark.parametrize("target", ["/var/run", "/var/run/app", "/run/app", "/var"])
+async def test_a_strictly_confined_container_has_a_volume_at_or_near_its_run_directory(machine, target):
+    volume = machine.create_volume("volume")
+    container_id = await machine.start_pod(pod=BY_DEFAULT, mounts=(Mount(str(volume), target),), uses_podium_root=False)
+    await machine.run_script(container_id, f"touch {target}/file")
+    assert (volume / "file").exists()
+
+
+async def run_image(machine, *argv):
+    """The standard output of a strictly confined container whose image has the program ``argv``."""
+    await machine.kit.runtime.close()
+    machine.kit = machine.create_kit(Program(argv))
+    await machine.kit.runtime.create_sandbox(SandboxConfig(UID, "default", "pod", 0, **BY_DEFAULT))
+    container_id = await machine.kit.runtime.create_container(UID, ContainerConfig("app", 0, "script", ""))
+    await machine.kit.runtime.start_container(container_id)
+    await wait_for_state(machine.kit, container_id, RunState.EXITED)
+    return (await read_log(machine.kit, container_id, LogOptions(stream="Stdout"))).decode()
+
+
+@pytest.fixture
+def closed_folder():
+    with tempfile.TemporaryDirectory(dir="/opt") as folder:
+        yield Path(folder)
+
+
+@needs_root
+@with_namespaces
+async def test_a_program_in_a_system_directory_runs_although_only_root_may_read_it(machine, closed_folder):
+    script = closed_folder / "app/run.sh"
+    (closed_folder / "private").write_text("private")
+    script.parent.mkdir(0o700)
+    script.write_text(f"echo hello; cat {closed_folder}/private")
+    script.chmod(0o600)
+    assert await run_image(machine, "/bin/sh", str(script)) == "hello\n"
+
+
+@with_any_means
+async def test_a_program_behind_a_wrapper_finds_its_environment_and_its_search_path(machine):
+    environment, library = machine.home / "environment", machine.home / "library"
+    await asyncio.to_thread(subprocess.check_call, ["/usr/bin/python3", "-m", "venv", "--without-pip", environment])
+    (next(environment.glob("lib/*/site-packages")) / "installed.py").touch()
+    library.mkdir()
+    (library / "own.py").write_text("import installed; print('hello')")
+    argv = ("env", f"PYTHONPATH=/nowhere:{library}", f"{environment}/bin/python", "-m", "own")
+    assert await run_image(machine, *argv) == "hello\n"
 
 
 @with_any_means

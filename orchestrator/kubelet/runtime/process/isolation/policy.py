@@ -29,6 +29,7 @@ from orchestrator.kubelet.runtime.process.isolation.view import (
     TEMPORARY_FOLDERS,
     TERMINATION_LOG,
     ContainerView,
+    list_closed_paths,
     list_home_folders,
     list_private_files,
     plan_landlock_rules,
@@ -90,7 +91,9 @@ class IsolationPolicy(msgspec.Struct, frozen=True):
             if not self.kernel.confines_pods:
                 return {"warnings": warnings}
         view = self._build_view(pod, container, program, folder.resolve(), root)
-        if strict and self.kernel.root and not maps_ids:
+        if maps_ids:
+            view = msgspec.structs.replace(view, closed=frozenset(list_closed_paths(view)))
+        elif strict and self.kernel.root:
             view = msgspec.structs.replace(view, hidden=view.hidden | set(list_private_files(Path("/etc"))))
         if not self.kernel.namespaces:
             return {**self._plan_landlock(pod, view, dict(container.env)), "warnings": warnings}

@@ -32,10 +32,10 @@ def find_program_files(argv: Sequence[str], private_folders: Collection[Path]) -
         return any(folder.is_relative_to(path.resolve()) for folder in private_folders)
 
     paths = set(_find_executable_files(argv[0], private_folders, MAX_INDIRECTIONS))
-    for argument in argv:
-        path = Path(os.path.normpath(argument.partition("=")[2] if argument.startswith("-") else argument))
-        if path.is_absolute():
-            paths |= {path, *_find_import_folders(path)}
+    for word in (word for argument in argv for word in _split_argument(argument) if word.startswith("/")):
+        path = Path(os.path.normpath(word))
+        # A wrapper such as ``env`` or ``timeout`` has the actual program among its arguments.
+        paths |= {path, *_find_import_folders(path), *_find_executable_files(word, private_folders, MAX_INDIRECTIONS)}
     return {path for path in paths if os.path.exists(path) and not is_private(path)}
 
 
@@ -50,6 +50,14 @@ def find_code_files(argv: Sequence[str], search_path: str) -> set[Path]:
     paths = set(_find_executable_files(which(argv[0], path=search_path) or "", (), MAX_INDIRECTIONS))
     paths |= {path for path in find_named_paths(argv) if path.suffix in (*SCRIPT_SUFFIXES, ".jar")}
     return {path for path in paths if os.path.exists(path)}
+
+
+def _split_argument(argument: str) -> list[str]:
+    """The value of an option, the search path in ``PYTHONPATH=/a:/b``, or else the whole argument."""
+    name, _, value = argument.partition("=")
+    if name.isidentifier() and name.endswith("PATH"):
+        return value.split(":")
+    return [value if argument.startswith("-") else argument]
 
 
 def _find_import_folders(path: Path) -> Iterator[Path]:

@@ -7,12 +7,14 @@ import pwd
 import stat
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
 from orchestrator.kubelet.runtime.process.isolation.namespaces import SHARED_MEMORY_FOLDER
+from orchestrator.kubelet.runtime.process.isolation.rootfs import TMPFS_SIZE
 from orchestrator.kubelet.runtime.runtime import Mount
 
 Step = tuple[str, str, dict[str, Any]]
@@ -36,6 +38,7 @@ TERMINATION_LOG = "/dev/termination-log"
 READ_ONLY_PROC = ("/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger")
 HIDDEN_PROC = ("/proc/acpi", "/proc/kcore", "/proc/keys", "/proc/scsi", "/proc/timer_list")
 RESOLV_CONF = Path("/etc/resolv.conf")
+VAR_RUN = Path("/var/run")
 FIRST_REGULAR_USER = 1000
 
 
@@ -56,6 +59,8 @@ class ContainerView(msgspec.Struct, frozen=True, kw_only=True):
     devices: tuple[str, ...]
     etc_files: dict[str, Path]
     """The pod's own files that replace files in ``/etc``, by name."""
+    closed: frozenset[Path] = frozenset()
+    """The paths of the machine whose modes would keep the container's mapped IDs from its ``program_files``."""
 
     def list_machine_folders(self) -> list[Path]:
         """The entries of the machine's ``/`` that the container sees."""
@@ -67,7 +72,7 @@ class ContainerView(msgspec.Struct, frozen=True, kw_only=True):
         folders = self.list_machine_folders()
         extra_files: list[Path] = []
         for path in sorted(self.program_files | {path.resolve() for path in self.program_files}):
-            is_visible = _is_below_any(path, folders) and not _is_below_any(path, self.hidden)
+            is_visible = _is_below_any(path, folders) and not _is_below_any(path, self.hidden | self.closed)
             if not is_visible and not _is_below_any(path, (*extra_files, Path("/proc"), *map(Path, DEVICE_LINKS))):
                 extra_files.append(path)
         return extra_files
@@ -91,12 +96,22 @@ def list_private_files(folder: Path) -> Iterator[Path]:
                 yield from list_private_files(Path(entry.path))
 
 
+def list_closed_paths(view: ContainerView) -> Iterator[Path]:
+    """For each program file in the system directories that not every user may read, the first obstacle on its path."""
+    folders = view.list_machine_folders()
+    for file in {path.resolve() for path in view.program_files}:
+        needs = [*((folder, stat.S_IXOTH) for folder in reversed(file.parents)), (file, stat.S_IROTH)]
+        if _is_below_any(file, folders) and not _is_below_any(file, view.hidden):
+            yield from islice((path for path, bit in needs if not path.stat().st_mode & bit), 1)
+
+
 def plan_mounts(view: ContainerView) -> list[Step]:
     """The steps that build the root directory of a container, with its volumes below ``PODIUM_ROOT``."""
     steps = [*_plan_machine_folders(view), *_plan_proc(view), *_plan_dev(view)]
     if view.strict:
         steps += [plan_bind(view.folder / "tmp", target) for target in TEMPORARY_FOLDERS]
-    steps += [("hide", str(path), {}) for path in sorted(view.hidden)]
+        steps += _plan_run(view)
+    steps += [("hide", str(path), {}) for path in sorted(view.hidden | view.closed)]
     for path in view.list_extra_program_files():
         source = path.resolve()
         steps.append(plan_bind(source, path, read_only=view.strict, map_ids=True, optional=True))
@@ -116,6 +131,14 @@ def _plan_machine_folders(view: ContainerView) -> Iterator[Step]:
             yield _mirror_entry(folder, read_only=view.strict or (folder.name == "sys" and not view.privileged))
     if not RESOLV_CONF.resolve().is_relative_to("/etc") and not (view.strict or view.etc_files):
         yield plan_bind(_find_resolver_source(), _find_resolver_source(), read_only=True, optional=True)
+
+
+def _plan_run(view: ContainerView) -> Iterator[Step]:
+    """Servers keep their sockets and PID files in ``/run``, which must stay writable in a sealed root directory."""
+    yield "mount", "/run", {"kind": "tmpfs", "options": f"mode=1777,size={TMPFS_SIZE}"}
+    is_volume = any(Path(volume.target) == VAR_RUN for volume in view.volumes)
+    if not is_volume and not any(path == VAR_RUN.parent or path.is_relative_to(VAR_RUN) for path in view.program_files):
+        yield "link", str(VAR_RUN), {"destination": "/run"}
 
 
 def _plan_etc(view: ContainerView) -> Iterator[Step]:
