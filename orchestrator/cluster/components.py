@@ -56,10 +56,9 @@ from orchestrator.controllers.framework.dormant import define_dormant_class
 from orchestrator.controllers.registry import ControllerEntry
 from orchestrator.health import list_lasting_failures
 from orchestrator.kubelet.node.objects import KUBELET_PORT
-from orchestrator.kubelet.pods.pod import Pod
+from orchestrator.kubelet.pods.pod import Pod, is_static_uid
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Sandbox
-from orchestrator.kubelet.static.manifests import is_static_uid
 from orchestrator.pki.inspection import CertificateSpec
 from orchestrator.pki.keyring import CLUSTER_CA, create_entry
 from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec

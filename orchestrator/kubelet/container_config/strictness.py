@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from orchestrator.kubelet.pods.pod import Pod
-from orchestrator.kubelet.static.manifests import is_static_uid
+from orchestrator.kubelet.pods.pod import Pod, is_static_uid
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
 ENFORCE_LABEL = "pod-security.kubernetes.io/enforce"

@@ -20,6 +20,12 @@ CONFIG_HASH, CONFIG_MIRROR, CONFIG_SEEN, CONFIG_SOURCE = (
     f"kubernetes.io/config.{name}" for name in ("hash", "mirror", "seen", "source")
 )
 """The annotations of static pods. Only mirror pods have ``CONFIG_MIRROR``."""
+STATIC_UID_DIGITS = 32
+
+
+def is_static_uid(uid: str) -> bool:
+    """Whether this is the uid of a static pod. The uids that the API server assigns contain hyphens."""
+    return len(uid) == STATIC_UID_DIGITS and uid.isalnum()
 
 
 class SpecStruct(msgspec.Struct, frozen=True, rename="camel", gc=False):

@@ -16,14 +16,13 @@ from orchestrator.api.rules import find_rules
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.client.boundary import log_contained_exception
-from orchestrator.kubelet.pods.pod import CONFIG_HASH, CONFIG_SOURCE, decode_pod
+from orchestrator.kubelet.pods.pod import CONFIG_HASH, CONFIG_SOURCE, STATIC_UID_DIGITS, decode_pod
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY
 
 SUFFIXES = ("", ".yaml", ".yml", ".json", ".manifest")
 """The suffixes of manifest files. Other files, such as the backup ``web.yaml.bak``, are ignored."""
 MAX_FILE_BYTES = 3 * 1024**2
 """The maximum size of a manifest file, which equals the API server's limit for one request."""
-UID_DIGITS = 32
 PRIORITIES = {"system-cluster-critical": CRITICAL_PRIORITY, "system-node-critical": CRITICAL_PRIORITY + 1000}
 """The priority classes that are known without an API server."""
 NO_EXECUTE_TOLERATION = {"operator": "Exists", "effect": "NoExecute"}
@@ -126,15 +125,10 @@ class ManifestReader:
             raise ValueError(f"static pods may not reference {resource}")
         # The uid hashes the parsed manifest without defaults, so neither a comment nor a new default restarts the pod.
         text = msgspec.json.encode([self.node, document], order="sorted")
-        uid = pod["metadata"]["uid"] = hashlib.sha256(text).hexdigest()[:UID_DIGITS]
+        uid = pod["metadata"]["uid"] = hashlib.sha256(text).hexdigest()[:STATIC_UID_DIGITS]
         pod["metadata"]["annotations"] |= {CONFIG_HASH: uid, CONFIG_SOURCE: "file"}
         decode_pod(*encode(pod).parts())  # A pod that the kubelet cannot read must fail here, where its file is known.
         return pod
-
-
-def is_static_uid(uid: str) -> bool:
-    """Whether this is the uid of a static pod. The uids that the API server assigns contain hyphens."""
-    return len(uid) == UID_DIGITS and uid.isalnum()
 
 
 def _is_manifest(path: Path) -> bool:

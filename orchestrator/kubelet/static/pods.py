@@ -16,9 +16,9 @@ from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.admission import host_ports
 from orchestrator.kubelet.dispatcher import Dispatcher
 from orchestrator.kubelet.messages import ManifestsChanged
-from orchestrator.kubelet.pods.pod import CONFIG_SEEN
+from orchestrator.kubelet.pods.pod import CONFIG_SEEN, is_static_uid
 from orchestrator.kubelet.pods.state import PodState
-from orchestrator.kubelet.static.manifests import ManifestReader, is_static_uid
+from orchestrator.kubelet.static.manifests import ManifestReader
 from orchestrator.kubelet.static.mirrors import MirrorPodManager
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 
