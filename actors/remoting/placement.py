@@ -31,9 +31,7 @@ from actors.jobs.timing import JobLedger
 from actors.message import Ask, Progress, Turn, find_class_name
 from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge
-from actors.remoting.factories import NotImportable as NotImportable
-from actors.remoting.factories import find_factory as find_factory
-from actors.remoting.factories import import_name as import_name
+from actors.remoting.factories import NotImportable, find_factory, import_name
 from actors.remoting.wire import ASK_HEAD
 from actors.supervision import Restart, should_restart_after
 

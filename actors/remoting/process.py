@@ -21,9 +21,10 @@ from actors.exit import Exit
 from actors.jobs.timing import RECHECK_SECONDS, Admission
 from actors.ref import Down, Ref
 from actors.remoting.errors import ConnectionViolation
+from actors.remoting.factories import import_name
 from actors.remoting.limits import Limits, limits_silence_of_workers
 from actors.remoting.peer import Peer
-from actors.remoting.placement import SPAWNER, Ready, Remove, import_name
+from actors.remoting.placement import SPAWNER, Ready, Remove
 from actors.remoting.security import Secret
 from actors.remoting.worker_logs import LogReceiver
 from actors.remoting.worker_probe import BLOCKED_SECONDS, WorkerProbe

@@ -21,7 +21,8 @@ import msgspec
 
 from actors.jobs.monitor import JobMonitor
 from actors.jobs.processes import ProcessTree
-from actors.remoting.placement import SPAWNER, Spawner, find_factory
+from actors.remoting.factories import find_factory
+from actors.remoting.placement import SPAWNER, Spawner
 from actors.remoting.process import START_SECONDS, WorkerSettings
 from actors.remoting.security import Secret
 from actors.remoting.worker_logs import ParentHandler

@@ -19,7 +19,8 @@ from bench.etcd.clusters import run_daemons
 from bench.etcd.workloads import Sample, measure_daemons, measure_identical_pods
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.cli.bench.options import parse_count
-from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.daemon.log.setup import configure_logging
+from orchestrator.daemon.process import tune_process
 from tests.store.etcd import find_etcd_binary
 
 BUILT_IN = 0

@@ -13,7 +13,8 @@ from bench.etcd.__main__ import create_folder
 from bench.etcd.grpclib_connection import open_grpc_connection
 from bench.etcd.workloads import measure_identical_pods
 from orchestrator.cli.bench.options import parse_count
-from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.daemon.log.setup import configure_logging
+from orchestrator.daemon.process import tune_process
 
 CONNECT_FUNCTION = "orchestrator.store.etcd_backend.client.open_grpc_connection"
 

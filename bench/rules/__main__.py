@@ -21,7 +21,8 @@ from orchestrator.cli.bench.options import parse_count
 from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
 from orchestrator.network.proxy.nftables.ruleset import build_diff_commands, build_replace_commands
 from orchestrator.network.proxy.nftables.union import RulesetUnion, RulesUpdate
-from orchestrator.network.proxy.service_ports import ProxyLocation, ServicePort, build_service_ports
+from orchestrator.network.proxy.service_ports import ServicePort, build_service_ports
+from orchestrator.network.proxy.topology import ProxyLocation
 
 RESULT = Path(__file__).parents[1] / "results" / "rules.json"
 TABLE = "inet podium-bench"

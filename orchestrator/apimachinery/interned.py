@@ -25,13 +25,8 @@ MAX_GENERATION_BYTES = MAX_REVISIONS * PART_BYTES
 
 @bounded_cache(MAX_PARTS, PART_BYTES // 2)
 def lookup_cached_part(part: bytes) -> bytes:
-    """The cache behind ``intern_part``, for parts of at least ``MIN_BYTES``."""
+    """An equal bytes object seen recently, else ``part`` itself. For parts of at least ``MIN_BYTES``."""
     return part
-
-
-def intern_part(part: bytes) -> bytes:
-    """An equal bytes object seen recently, else ``part`` itself."""
-    return part if len(part) < MIN_BYTES else lookup_cached_part(part)
 
 
 def clear_intern_caches() -> None:
@@ -78,7 +73,6 @@ def intern_revision(revision: int, parts: tuple[bytes, ...], before: Sequence[by
     if shared_parts is None:
         previous_parts = before or (b"",) * len(parts)
         pairs = zip(previous_parts, parts, strict=True)
-        # ``intern_part`` is inlined here, which saves a function call for each part.
         shared_parts = tuple(
             [old if old == part else part if len(part) < MIN_BYTES else lookup_cached_part(part) for old, part in pairs]
         )

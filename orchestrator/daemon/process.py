@@ -44,8 +44,7 @@ from orchestrator.daemon.datadir import (
 from orchestrator.daemon.encryption_key import record_key_file, register_key_user
 from orchestrator.daemon.lifecycle import announce_start, check_not_abandoned, open_node_ports, prepare_start
 from orchestrator.daemon.log.run_record import record_run
-from orchestrator.daemon.log.setup import STANDARD_STREAMS, log_as_daemon
-from orchestrator.daemon.log.setup import configure_logging as configure_logging
+from orchestrator.daemon.log.setup import STANDARD_STREAMS, configure_logging, log_as_daemon
 from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.logger import BestEffortLogger
 from orchestrator.daemon.member import (
@@ -65,8 +64,7 @@ from orchestrator.daemon.setting_changes import (
     describe_surplus_nodes,
     keep_container_range_if_refused,
 )
-from orchestrator.daemon.start_failures import explain_start_errors
-from orchestrator.daemon.start_failures import explain_start_failure as explain_start_failure
+from orchestrator.daemon.start_failures import explain_start_errors, explain_start_failure
 from orchestrator.daemon.systemd import ServiceNotifier
 from orchestrator.private_files import create_private_directory
 from orchestrator.version import __version__

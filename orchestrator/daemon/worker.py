@@ -37,9 +37,9 @@ from orchestrator.cluster.specs import (
 )
 from orchestrator.cluster.status_report import API_SERVER_PATH, WORKER_REPORTER, WorkerReporter
 from orchestrator.cluster.tree.branches import build_events_supervisor
-from orchestrator.daemon.log.setup import log_as_daemon
+from orchestrator.daemon.log.setup import configure_logging, log_as_daemon
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
-from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.daemon.process import tune_process
 from orchestrator.embedding.injection.worker_faults import WORKER_FAULTS_PATH, WorkerFaultActor, WorkerFaults
 from orchestrator.store.watch_stamps import WatchStamps
 

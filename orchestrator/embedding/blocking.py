@@ -41,11 +41,6 @@ class ClusterProxy(ClusterMembers):
         self.faults = BlockingFaults(self, cluster.faults)
         self.client = Proxy(cluster.client, portal, awaitable=awaitable)
 
-    @property
-    def injecting(self) -> Faults:
-        """The faults of the asynchronous cluster."""
-        return self.cluster.faults
-
     def call(self, coroutine: Coroutine[Any, Any, T]) -> T:
         """Run ``coroutine`` on the cluster's loop and return its result."""
         return self._portal.call(coroutine)

@@ -40,7 +40,7 @@ from orchestrator.embedding.verbs import ClusterVerbs, warn_about_unused_rules
 from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.runtime.runtime import MachineInfo
-from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE
+from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE
 from orchestrator.store.archive.retention import ArchiveRetention
 
 if TYPE_CHECKING:
@@ -252,7 +252,8 @@ class Fork(Cluster):
         """The pods of each workload when this copy of a cluster started."""
 
     async def __aenter__(self) -> Fork:
-        from orchestrator.embedding.forks.forking import read_workload_pods, restore_in_place
+        from orchestrator.embedding.forks.forking import read_workload_pods
+        from orchestrator.embedding.forks.restoring import restore_in_place
 
         await super().__aenter__()
         record = self._runtime.record

@@ -7,7 +7,6 @@ from contextlib import suppress
 from typing import Any
 
 from orchestrator.api.rollout_state import get_rollout_state
-from orchestrator.apimachinery.conditions import find_condition as find_condition
 from orchestrator.apimachinery.conditions import has_current_condition, is_status_outdated, read_status
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.callbacks import require_finished

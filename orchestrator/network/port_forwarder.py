@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from actors import Actor, Exit, Tell
 from orchestrator.health import BackgroundWork
 from orchestrator.network.proxy.balancer import EndpointBalancer
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from orchestrator.network.proxy.candidates import Endpoint
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 from orchestrator.network.proxy.userspace.tcp import TcpForwarder
 from orchestrator.network.proxy.userspace.udp import UdpForwarder
 

@@ -72,7 +72,7 @@ class BackgroundCluster:
 
 def log_errors_only() -> None:
     """Keep the output of the command free of what the cluster logs about itself."""
-    from orchestrator.daemon.process import configure_logging
+    from orchestrator.daemon.log.setup import configure_logging
 
     configure_logging()  # Call this before importing structlog: it keeps structlog from importing rich.
     import logging

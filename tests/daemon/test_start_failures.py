@@ -15,8 +15,7 @@ from orchestrator.cli.background import launch_daemon
 from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.specs import build_supervisor
-from orchestrator.daemon.process import explain_start_failure
-from orchestrator.daemon.start_failures import explain_start_errors
+from orchestrator.daemon.start_failures import explain_start_errors, explain_start_failure
 from orchestrator.store.errors import LogError, LogRolledBack
 from orchestrator.store.log.encryption import KeyMissing
 from orchestrator.store.log.sqlite_log import SqliteLog

@@ -8,9 +8,9 @@ from contextlib import asynccontextmanager
 import pytest
 
 from orchestrator import Cluster, Controller
+from orchestrator.apimachinery.conditions import find_condition
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import LEASES
-from orchestrator.embedding.goal import find_condition
 from orchestrator.keepalive import get_keep_alives
 from orchestrator.kubelet.node.objects import HEARTBEAT_SECONDS, LEASE_NAMESPACE
 from orchestrator.testing import run

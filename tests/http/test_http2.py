@@ -26,7 +26,7 @@ from orchestrator.http.http2.client import ClientConnection, Http2Client
 from orchestrator.http.server import DualProtocolServer
 from orchestrator.network.ingress.certificates import CertificateSelector, make_server_context
 from orchestrator.network.ingress.forwarder import Forwarder
-from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.pki.certificates import make_ca
 from tests.http.certificates import make_certificate_and_key
 

@@ -16,7 +16,8 @@ from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.probes.prober import SimulatedProber
 from orchestrator.kubelet.runtime.behaviour import Behaviours, Rule
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
 from tests.support.harness import FakeApiHarness
 

@@ -11,7 +11,8 @@ from orchestrator.kubelet.node.watchdog import UNUSED_POD_UID
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Notify, PodMetrics, RuntimePod, Sandbox, SandboxConfig
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
 from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.pod_builders import container, manifest
 

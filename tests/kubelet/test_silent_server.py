@@ -21,7 +21,7 @@ from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.probes.prober import SimulatedProber
 from orchestrator.kubelet.runtime.behaviour import Behaviours
-from orchestrator.kubelet.runtime.simulated import SimulatedWorld
+from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
 from orchestrator.store.protocol import Refusal
 from tests.client.fake import FakeApi

@@ -19,9 +19,10 @@ from orchestrator.kubelet.runtime.docker.network.engine_rules import EngineRules
 from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
 from orchestrator.network.kernel_changes import KernelChanges
 from orchestrator.network.proxy.addresses import RoutedAddresses
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.entry_rules import DnatPlan, PodOrigin, build_service_ruleset
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
-from orchestrator.network.proxy.service_ports import Endpoint, ExternalPolicy, Frontend, ServicePort
+from orchestrator.network.proxy.service_ports import ExternalPolicy, Frontend, ServicePort
 from orchestrator.network.routes.kernel import KernelRoutes
 from orchestrator.network.routes.plan import Machine
 

@@ -12,7 +12,7 @@ import aiohttp
 import pytest
 
 from actors import Mailbox, Ref, System, child
-from orchestrator.daemon.process import explain_start_failure
+from orchestrator.daemon.start_failures import explain_start_failure
 from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
 from orchestrator.store.etcd_backend.client import EtcdRefused
 from orchestrator.store.etcd_backend.settings import EtcdSettings

@@ -18,7 +18,8 @@ from orchestrator.client.kinds import (
     REPLICASETS,
     STATEFULSETS,
 )
-from orchestrator.embedding.forks.forking import read_workload_pods, restore_in_place
+from orchestrator.embedding.forks.forking import read_workload_pods
+from orchestrator.embedding.forks.restoring import restore_in_place
 from tests.testing.operations import OPERATIONS, SHOP, Operation
 
 KINDS = (NODES, PRIORITYCLASSES, DEPLOYMENTS, REPLICASETS, STATEFULSETS, DAEMONSETS, PODDISRUPTIONBUDGETS, PODS)

@@ -35,7 +35,7 @@ from orchestrator.network.proxy.node_ports import PortReservations
 from orchestrator.network.proxy.plan import DataplanePlan
 from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 from orchestrator.network.proxy.policy.filter import PodFilter
-from orchestrator.network.proxy.service_ports import ProxyLocation
+from orchestrator.network.proxy.topology import ProxyLocation
 from orchestrator.network.proxy.userspace.dataplane import UserspaceDataplane
 from podium import Cluster
 

@@ -29,7 +29,8 @@ from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.cluster.keys import ADMIN_SPEC, Pki
 from orchestrator.cluster.kubelet_settings import read_node_settings
 from orchestrator.cluster.worker_choice import choose_cluster_placement
-from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.daemon.log.setup import configure_logging
+from orchestrator.daemon.process import tune_process
 from orchestrator.pki.certificates import CertKeyPair, build_kubeconfig
 from orchestrator.pki.key_directory import issue_certificate
 from orchestrator.private_files import write_private_file

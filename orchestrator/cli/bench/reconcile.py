@@ -27,8 +27,9 @@ from orchestrator.cluster.config import placement
 from orchestrator.cluster.host.cores import measure_free_cores
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.cluster.placement import choose_placement, list_workers
+from orchestrator.daemon.log.setup import configure_logging
 from orchestrator.daemon.memory.large_pages import read_peak_resident_bytes
-from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.daemon.process import tune_process
 
 SCENARIOS_BY_OPTION = {
     "seconds": ("churn", "standing"),

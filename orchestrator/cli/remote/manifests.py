@@ -12,8 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from orchestrator.api.files import manifests
-from orchestrator.api.files.manifests import SUFFIXES, InvalidManifest
-from orchestrator.api.files.manifests import Manifest as Manifest
+from orchestrator.api.files.manifests import SUFFIXES, InvalidManifest, Manifest
 from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ServerUnreachable

@@ -9,7 +9,6 @@ import argparse
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.simulate import seeds, trace
-from orchestrator.cli.simulate.seeds import MAX_SEEDS as MAX_SEEDS
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:

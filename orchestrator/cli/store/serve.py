@@ -18,8 +18,9 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.config import ClusterConfig, parse_listen
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host.loop import create_event_loop
+from orchestrator.daemon.log.setup import configure_logging
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
-from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.daemon.process import tune_process
 from orchestrator.pki.errors import PkiError
 
 DEFAULT_LISTEN = "127.0.0.1:2379"

@@ -7,12 +7,12 @@ import json
 import re
 from typing import Any
 
+from orchestrator.api.files.manifests import Manifest
 from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import ownership
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import APPLY, JSON_PATCH, MERGE, ApiError, ServerUnreachable
-from orchestrator.cli.remote.manifests import Manifest
 from orchestrator.cli.remote.selection import SelectedObject, add_namespace, add_selection_arguments, has_manifests
 from orchestrator.cli.remote.session import FIELD_MANAGER, CommandSession
 from orchestrator.cli.show.progress import show_progress

@@ -113,8 +113,8 @@ class NetworkBuilder:
         from orchestrator.network.proxy.actor import (
             ServiceProxy,  # imported late, because simulated clusters need none of it
         )
-        from orchestrator.network.proxy.service_ports import ProxyLocation
         from orchestrator.network.proxy.status import StatusPorts
+        from orchestrator.network.proxy.topology import ProxyLocation
         from orchestrator.network.proxy.userspace.dataplane import UserspaceDataplane
         from orchestrator.network.router.services import RouterForwarding
 
@@ -287,7 +287,8 @@ class NetworkBuilder:
         if not self._config.port_mappings:
             return None
         from orchestrator.network.port_forwarder import ForwardedPort, PortForwarder
-        from orchestrator.network.proxy.service_ports import Endpoint, Frontend
+        from orchestrator.network.proxy.candidates import Endpoint
+        from orchestrator.network.proxy.service_ports import Frontend
 
         names, ports = list_node_names(self._config) if self._has_real_nodes else [], []
         for mapping in self._config.port_mappings:

@@ -19,11 +19,10 @@ from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.servers import refresh_addresses
 from orchestrator.daemon.lifecycle import announce_start, check_not_abandoned, open_node_ports, prepare_start
 from orchestrator.daemon.log.run_record import record_run
-from orchestrator.daemon.log.setup import log_as_daemon
+from orchestrator.daemon.log.setup import configure_logging, log_as_daemon
 from orchestrator.daemon.process import (
     StopProgressReporter,
     begin_graceful_stop,
-    configure_logging,
     handle_signals,
     report_start_failure,
     report_start_outcome,

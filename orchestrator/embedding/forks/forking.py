@@ -10,7 +10,6 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import controller_of
 from orchestrator.apiserver.bootstrap.misplaced_objects import is_misplaced
 from orchestrator.client.kinds import PODS, REPLICASETS
-from orchestrator.embedding.forks.restoring import restore_in_place as restore_in_place
 from orchestrator.embedding.forks.stored import OBJECT_PARTS, decode_value
 from orchestrator.embedding.unmet import is_ready
 from orchestrator.embedding.verbs import ClusterVerbs

@@ -23,8 +23,7 @@ from orchestrator.kubelet.pods.restart import (
 )
 from orchestrator.kubelet.pods.retries import select_due_actions
 from orchestrator.kubelet.pods.termination_plan import MIN_GRACE_SECONDS, plan_container_stop, plan_termination
-from orchestrator.kubelet.runtime.runtime import RunState
-from orchestrator.kubelet.runtime.runtime import RuntimeContainer as RuntimeContainer
+from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
 from orchestrator.kubelet.status.phase import has_ended, is_terminal, must_stop_sidecars
 
 DEADLINE_MESSAGE = "Pod was active on the node longer than the specified deadline"

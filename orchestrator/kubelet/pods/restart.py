@@ -8,8 +8,7 @@ from __future__ import annotations
 from orchestrator.kubelet.pods.backoff import Backoff, next_attempt_time
 from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod
 from orchestrator.kubelet.pods.pod import Container, Pod, PodSpec, is_sidecar
-from orchestrator.kubelet.runtime.runtime import RunState
-from orchestrator.kubelet.runtime.runtime import RuntimeContainer as RuntimeContainer
+from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
 
 ALL_CONTAINERS = "RestartAllContainers"
 

@@ -62,9 +62,7 @@ from orchestrator.kubelet.runtime.simulated_responses import (
     find_page,
 )
 from orchestrator.kubelet.runtime.simulated_usage import measure_container, measure_memory
-from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE as DEFAULT_MACHINE
-from orchestrator.kubelet.runtime.simulated_world import KILLED_EXIT_CODE
-from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld as SimulatedWorld
+from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE, KILLED_EXIT_CODE, SimulatedWorld
 from orchestrator.kubelet.runtime.stage import Stage
 from orchestrator.kubelet.support import RuntimeSupport
 

@@ -9,7 +9,8 @@ from contextlib import asynccontextmanager
 from actors import Clock
 from orchestrator.kubelet.runtime.deadlines import add_deadlines
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, FindLogins, RuntimePod, Sandbox, SandboxConfig
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
 
 MAX_STARTS = 2
 """How many sandboxes and containers start at once. The limit is low, so that pods queue on small nodes too."""

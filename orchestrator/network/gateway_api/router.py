@@ -80,7 +80,7 @@ from orchestrator.network.ingress.write_queue import (
     guard_write,
     request_update,
 )
-from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
 
 GATEWAY_CLASS = "podium"
 REQUIRED_RESOURCES = ("gatewayclasses", "gateways", "httproutes", "referencegrants")

@@ -21,7 +21,8 @@ from orchestrator.network.gateway_api.cluster_info import GROUP
 from orchestrator.network.gateway_api.streams import EndpointChooser, StreamProxyServer
 from orchestrator.network.ingress.certificates import CertificateSelector, make_server_context
 from orchestrator.network.ingress.listener import listen_at
-from orchestrator.network.proxy.service_ports import SERVICE_LABEL, Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
+from orchestrator.network.proxy.service_ports import SERVICE_LABEL
 
 PortRequestHandler = Callable[[int, web.BaseRequest], Awaitable[web.StreamResponse]]
 """Serves a request that arrived at a port of the Gateway."""

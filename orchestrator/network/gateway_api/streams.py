@@ -11,8 +11,8 @@ from actors.patterns.tasks import RequestTasks
 from orchestrator.http.limits.connections import ConnectionTable
 from orchestrator.http.limits.listener import Listener, bind_sockets, make_stream_factory
 from orchestrator.network.ingress.certificates import get_sni_host, record_sni_host
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.listening import build_listen_arguments
-from orchestrator.network.proxy.service_ports import Endpoint
 from orchestrator.network.proxy.userspace.tcp import CONNECT_SECONDS, copy_both_directions, reset_connection
 
 HELLO_SECONDS = 10.0

@@ -16,7 +16,8 @@ from orchestrator.http.grpc import is_grpc
 from orchestrator.network.dns.zone import find_custom_host
 from orchestrator.network.ingress.guard import BackendGuard, Network
 from orchestrator.network.ingress.table import ServiceBackend
-from orchestrator.network.proxy.service_ports import SERVICE_LABEL, Endpoint, list_port_endpoints
+from orchestrator.network.proxy.candidates import Endpoint
+from orchestrator.network.proxy.service_ports import SERVICE_LABEL, list_port_endpoints
 
 BY_SERVICE = "ingress-service"
 HTTP2_APP_PROTOCOLS = frozenset(("kubernetes.io/h2c", "h2c", "http2", "grpc"))

@@ -22,7 +22,7 @@ from orchestrator.http.headers import add_upgrade_headers, extend_forwarded_for,
 from orchestrator.http.http2.errors import NotHttp2, StreamClosed
 from orchestrator.http.proxying import AUTO_HEADERS, make_proxy_session, send_100_continue, tunnel_upgrade
 from orchestrator.network.ingress.mirroring import MirrorBody, MirrorTarget, tee_body
-from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.pki.client_context import create_client_context
 
 if TYPE_CHECKING:

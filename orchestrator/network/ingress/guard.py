@@ -16,7 +16,8 @@ from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import PODS
 from orchestrator.client.view import View
-from orchestrator.network.proxy.service_ports import CACHE_SIZE, Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
+from orchestrator.network.proxy.service_ports import CACHE_SIZE
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterable, AsyncIterator
 from typing import NamedTuple
 
 from orchestrator.http.http2.body import StreamBody
-from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
 
 MAX_BUFFERED_BYTES = 1024 * 1024
 """The most bytes buffered for a mirror. A mirror that lags further is cut off, so that it cannot delay the request."""

@@ -50,12 +50,12 @@ from orchestrator.network.proxy.service_ports import (
     FORWARDED_PROTOCOLS,
     SERVICE_LABEL,
     Frontend,
-    ProxyLocation,
     ServicePort,
     build_dns_ports,
 )
 from orchestrator.network.proxy.service_table import ServiceTable
 from orchestrator.network.proxy.status import ProxyStatusServer, StatusPorts
+from orchestrator.network.proxy.topology import ProxyLocation
 
 if TYPE_CHECKING:
     from orchestrator.network.proxy.forwarding import KernelForwarding

@@ -7,7 +7,8 @@ import socket
 from collections import OrderedDict
 from collections.abc import Container
 
-from orchestrator.network.proxy.service_ports import Endpoint, ServicePort
+from orchestrator.network.proxy.candidates import Endpoint
+from orchestrator.network.proxy.service_ports import ServicePort
 from orchestrator.network.proxy.source_ranges import is_client_allowed
 
 MAX_CLIENTS = 8192

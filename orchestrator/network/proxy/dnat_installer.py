@@ -9,6 +9,7 @@ from pathlib import Path
 
 from orchestrator.health import BackgroundWork
 from orchestrator.network.changes import replace_entries
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
 from orchestrator.network.proxy.entry_rules import DnatPlan, PodOrigin, build_address_fragment, build_service_ruleset
 from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
@@ -17,7 +18,7 @@ from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.proxy.nftables.ruleset import Ruleset
 from orchestrator.network.proxy.nftables.timeouts import extend_close_wait_timeout
 from orchestrator.network.proxy.nftables.union import RulesUpdate
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 
 FLOW_REMOVAL = BackgroundWork(
     "udp-flows",

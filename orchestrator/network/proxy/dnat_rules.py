@@ -31,8 +31,9 @@ from typing import NamedTuple
 
 from orchestrator.apimachinery.addresses import MASQUERADE_MARK, format_url_host
 from orchestrator.apimachinery.bounded_cache import bounded_cache
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.nftables.ruleset import NftLookup, Ruleset
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 
 SET_MARK = f"ct mark set ct mark | {MASQUERADE_MARK:#x}"
 """Has a connection masqueraded."""

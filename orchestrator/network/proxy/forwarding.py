@@ -21,17 +21,12 @@ from dataclasses import dataclass, field, replace
 from typing import Protocol
 
 from orchestrator.network.changes import replace_entries, select_entries
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.dataplane import ListenFailure
 from orchestrator.network.proxy.entry_rules import DnatPlan, PlanScope
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.node_ports import PortReservations
-from orchestrator.network.proxy.service_ports import (
-    FORWARDED_PROTOCOLS,
-    Endpoint,
-    Frontend,
-    ServicePort,
-    is_routable,
-)
+from orchestrator.network.proxy.service_ports import FORWARDED_PROTOCOLS, Frontend, ServicePort, is_routable
 
 ServicePorts = Mapping[Frontend, ServicePort]
 PodsByNode = Mapping[str, Collection[str]]

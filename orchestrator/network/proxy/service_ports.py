@@ -13,14 +13,13 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.network.proxy.candidates import (
     PORT_NUMBERS,
     CandidateEndpoint,
+    Endpoint,
     list_candidates,
     select_ip_slices,
     select_usable_endpoints,
 )
-from orchestrator.network.proxy.candidates import Endpoint as Endpoint
 from orchestrator.network.proxy.source_ranges import allowed_source_ranges, load_balancer_addresses
-from orchestrator.network.proxy.topology import ProxyLocation as ProxyLocation
-from orchestrator.network.proxy.topology import filter_by_node_address, select_internal_endpoints
+from orchestrator.network.proxy.topology import ProxyLocation, filter_by_node_address, select_internal_endpoints
 
 SERVICE_LABEL = "kubernetes.io/service-name"
 HEADLESS = "None"

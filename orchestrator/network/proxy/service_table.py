@@ -14,12 +14,12 @@ from orchestrator.network.proxy.health import HealthCheck, ListenAddress, build_
 from orchestrator.network.proxy.service_ports import (
     HEADLESS,
     Frontend,
-    ProxyLocation,
     ServicePort,
     build_service_ports,
     list_own_balancer_addresses,
     supports_dnat,
 )
+from orchestrator.network.proxy.topology import ProxyLocation
 
 
 class ServiceTable:

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.dnat_installer import SAMPLE_PORT
 from orchestrator.network.proxy.entry_rules import DnatPlan, PodOrigin, build_service_ruleset
 from orchestrator.network.proxy.nftables.ruleset import build_replace_commands
 from orchestrator.network.proxy.nftables.worker import DRY_RUN, LIBRARY_NAME
 from orchestrator.network.proxy.policy.rules import build_base_fragment
-from orchestrator.network.proxy.service_ports import Endpoint
 from orchestrator.network.router.client import RouterClient
 from orchestrator.network.router.policies import adapt_fragment
 from orchestrator.network.router.program import LOAD

@@ -19,12 +19,13 @@ from ipaddress import IPv4Address, IPv4Network
 
 from orchestrator.machine_network.usage import is_local_address
 from orchestrator.network.changes import replace_entries, select_entries
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.dataplane import ListenFailure
 from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
 from orchestrator.network.proxy.entry_rules import DnatPlan, PlanScope, PodOrigin
 from orchestrator.network.proxy.forwarding import PodsByNode, ServicePorts
 from orchestrator.network.proxy.nftables.bridges import find_interface, read_routes
-from orchestrator.network.proxy.service_ports import Endpoint, ExternalPolicy, Frontend, ServicePort
+from orchestrator.network.proxy.service_ports import ExternalPolicy, Frontend, ServicePort
 from orchestrator.network.router.client import RouterClient
 from orchestrator.network.router.flows import end_stale_flows
 from orchestrator.network.router.program import LOAD

@@ -9,9 +9,10 @@ from typing import TypeVar
 
 import msgspec
 
+from orchestrator.testing.explore.errors import ExploreError
 from orchestrator.testing.explore.playing.run import RunRequest
 from orchestrator.testing.explore.records import RunResult
-from orchestrator.testing.explore.scenario import ExploreError, Scenario
+from orchestrator.testing.explore.scenario import Scenario
 
 MAX_LINE_BYTES = 2**30
 T = TypeVar("T")

@@ -14,10 +14,9 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.embedding.kind_names import kind_of_object
 from orchestrator.testing.behaviour_files import read_rule_documents
 from orchestrator.testing.explore.deployment.adoption import StandIn, adopt_deployment
-from orchestrator.testing.explore.errors import ExploreError as ExploreError
+from orchestrator.testing.explore.errors import ExploreError
 from orchestrator.testing.explore.installation import Installation, format_key, get_group
-from orchestrator.testing.explore.sources import Step as Step
-from orchestrator.testing.explore.sources import load_steps
+from orchestrator.testing.explore.sources import Step, load_steps
 
 PATIENCE_SECONDS = 30.0
 

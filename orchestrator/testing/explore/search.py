@@ -11,6 +11,7 @@ from fnmatch import fnmatchcase
 
 import msgspec
 
+from orchestrator.testing.explore.errors import ExploreError
 from orchestrator.testing.explore.oracles import baseline
 from orchestrator.testing.explore.oracles.reference import Reference, learn_reference
 from orchestrator.testing.explore.planning import build_plans, order_plans
@@ -20,7 +21,7 @@ from orchestrator.testing.explore.playing.silence import REACTION_SECONDS
 from orchestrator.testing.explore.pool import WorkerPool
 from orchestrator.testing.explore.records import Outcome, RunResult, Verdict, judge_differences
 from orchestrator.testing.explore.report import Report, Trial
-from orchestrator.testing.explore.scenario import ExploreError, Scenario
+from orchestrator.testing.explore.scenario import Scenario
 
 JOBS_PER_CORE = 3
 """A run waits for silence during most of its time."""

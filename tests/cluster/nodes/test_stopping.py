@@ -14,7 +14,8 @@ from orchestrator.cluster.nodes.stopping import SIGNAL_SECONDS, PodStopOptions, 
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, Notify, SandboxConfig
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
 
 PODS = 50
 

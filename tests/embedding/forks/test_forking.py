@@ -13,7 +13,8 @@ from orchestrator.client.kinds import (
     STATEFULSETS,
     Kind,
 )
-from orchestrator.embedding.forks.forking import WorkloadPods, describe_changes, read_workload_pods, restore_in_place
+from orchestrator.embedding.forks.forking import WorkloadPods, describe_changes, read_workload_pods
+from orchestrator.embedding.forks.restoring import restore_in_place
 
 KINDS: tuple[Kind, ...] = (NODES, DEPLOYMENTS, REPLICASETS, STATEFULSETS, DAEMONSETS, PODS)
 

@@ -23,7 +23,8 @@ from orchestrator.kubelet.dra import claims, drivers, plugin
 from orchestrator.kubelet.dra.references import read_claim
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.runtime.errors import ClaimFailure, RuntimeFailure
-from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE, SimulatedRuntime
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE
 from orchestrator.kubelet.support import RuntimeSupport
 from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories

@@ -17,7 +17,8 @@ from orchestrator.kubelet.garbage.pulled import PulledImages
 from orchestrator.kubelet.runtime.behaviour import Behaviours
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import FindLogins
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
 from orchestrator.kubelet.settings import ImagePolicy
 
 GIB = 1024**3

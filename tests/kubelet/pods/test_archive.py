@@ -23,7 +23,8 @@ from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.probes.prober import SimulatedProber
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
 from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.pod_builders import container, manifest

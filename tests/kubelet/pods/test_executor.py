@@ -7,7 +7,7 @@ import pytest
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.kubelet.images.provider import ImageProvider, ProvidedImage
 from orchestrator.kubelet.node.objects import NodeConfig
-from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE
+from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE
 from orchestrator.kubelet.support import RuntimeSupport
 from orchestrator.kubelet.volumes.simulated_volume_manager import SimulatedVolumeManager
 from tests.kubelet.pod_builders import container

@@ -12,7 +12,8 @@ from orchestrator.kubelet.node.usage import collect_pod_usages
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, ContainerRole, LogOptions, RunState, SandboxConfig
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
 from tests.kubelet.runtime_conformance import (
     COMMON_GUARANTEES,
     UID,

@@ -10,7 +10,7 @@ from orchestrator.kubelet.container_config.builder import ConfigBuilder
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.runtime.runtime import Logins
-from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE
+from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE
 from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
 from orchestrator.kubelet.volumes.memory import is_in_memory
 from orchestrator.kubelet.volumes.mounts import VolumeMounter

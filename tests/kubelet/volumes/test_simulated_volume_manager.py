@@ -11,7 +11,7 @@ from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.runtime.behaviour import JOB_LABEL
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerRole
-from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE
+from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE
 from orchestrator.kubelet.volumes.simulated_volume_manager import SimulatedVolumeManager
 from tests.kubelet.pod_builders import container, manifest, view
 from tests.kubelet.volumes.harness import CLAIM

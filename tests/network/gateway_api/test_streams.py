@@ -12,7 +12,7 @@ import pytest
 
 from orchestrator.network.gateway_api.streams import StreamProxyServer, parse_sni_host
 from orchestrator.network.ingress.certificates import CertificateSelector, make_server_context
-from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.pki.certificates import make_ca, make_serving_cert
 
 pytestmark = pytest.mark.real_loop

@@ -14,7 +14,7 @@ from aiohttp import web
 
 from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges
 from orchestrator.network.ingress.mirroring import MirrorTarget
-from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
 from tests.network.ingress.backend import run_server
 
 pytestmark = pytest.mark.real_loop

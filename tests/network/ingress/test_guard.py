@@ -14,7 +14,7 @@ from orchestrator.client.kinds import ENDPOINTSLICES, NAMESPACES, PODS, SERVICEA
 from orchestrator.network.ingress.backends import BackendResolver, ClusterNames
 from orchestrator.network.ingress.guard import BackendGuard, is_guarded
 from orchestrator.network.ingress.table import ServiceBackend
-from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
 from tests.controllers.control_plane import start_control_plane
 
 LOCALHOST = (ipaddress.ip_network("127.0.0.1/32"),)

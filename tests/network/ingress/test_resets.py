@@ -10,7 +10,7 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from orchestrator.network.ingress.forwarder import Forwarder
-from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
 
 pytestmark = pytest.mark.real_loop
 

@@ -16,7 +16,8 @@ from orchestrator.network.proxy.entry_rules import DnatPlan
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.forwarding import KernelForwarding
 from orchestrator.network.proxy.node_ports import PortReservations
-from orchestrator.network.proxy.service_ports import Frontend, ProxyLocation
+from orchestrator.network.proxy.service_ports import Frontend
+from orchestrator.network.proxy.topology import ProxyLocation
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 from tests.support.harness import FakeApiHarness
 

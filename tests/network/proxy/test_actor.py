@@ -14,7 +14,8 @@ from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, PODS, SERVICES
 from orchestrator.health import list_lasting_failures
 from orchestrator.network.proxy import local_addresses
 from orchestrator.network.proxy.addresses import LoopbackAddresses
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend
+from orchestrator.network.proxy.candidates import Endpoint
+from orchestrator.network.proxy.service_ports import Frontend
 from tests.network.proxy.harness import FRONTEND, FakeDnatInstaller, RecordingAddresses, start_proxy
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 

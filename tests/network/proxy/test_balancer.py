@@ -3,7 +3,8 @@ from __future__ import annotations
 import random
 
 from orchestrator.network.proxy.balancer import MAX_CLIENTS, EndpointBalancer
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from orchestrator.network.proxy.candidates import Endpoint
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 
 FRONTEND = Frontend("TCP", "127.0.0.1", 80)
 ENDPOINTS = tuple(Endpoint(f"10.0.0.{number}", 80) for number in range(3))

@@ -7,12 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
 from orchestrator.network.proxy.entry_rules import DnatPlan
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.flows import AllowedDestinations
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 from tests.network.proxy.fake_kernel import FakeBridgeNetfilter
 
 FIRST_ENDPOINT, SECOND_ENDPOINT = Endpoint("10.0.0.1", 53), Endpoint("10.0.0.2", 53)

@@ -6,9 +6,10 @@ import random
 
 import pytest
 
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.dnat_rules import SET_MARK, build_dnat_ruleset
 from orchestrator.network.proxy.nftables.ruleset import Ruleset, build_diff_commands, build_replace_commands
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort, supports_dnat
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort, supports_dnat
 from tests.network.proxy.destinations import find_destinations
 from tests.network.proxy.nftables.loading import FakeKernel
 

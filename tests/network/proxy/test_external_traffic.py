@@ -10,7 +10,8 @@ from orchestrator.network.proxy.balancer import EndpointBalancer
 from orchestrator.network.proxy.balancer_addresses import BalancerRole, choose_balancer_role
 from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
 from orchestrator.network.proxy.nftables.flows import find_allowed_destinations
-from orchestrator.network.proxy.service_ports import Frontend, ProxyLocation, build_service_ports
+from orchestrator.network.proxy.service_ports import Frontend, build_service_ports
+from orchestrator.network.proxy.topology import ProxyLocation
 from tests.network.proxy.destinations import find_destinations
 from tests.network.proxy.manifests import endpoint, endpoint_slice, service
 

@@ -4,7 +4,8 @@ import pytest
 
 from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, NETWORKPOLICIES, SERVICES
 from orchestrator.network.proxy import service_table
-from orchestrator.network.proxy.service_ports import ProxyLocation, build_service_ports
+from orchestrator.network.proxy.service_ports import build_service_ports
+from orchestrator.network.proxy.topology import ProxyLocation
 from tests.network.proxy.harness import FakeDnatInstaller, create_service, start_proxy
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 from tests.network.suspensions import describe_failures, list_warned_objects, plant_exception

@@ -8,8 +8,9 @@ import pytest
 from orchestrator.apimachinery.addresses import parse_address_pool
 from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, NETWORKPOLICIES, SERVICES
 from orchestrator.health import list_lasting_failures
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.node_ports import PortReservations
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend
+from orchestrator.network.proxy.service_ports import Frontend
 from tests.network.proxy.harness import FakeDnatInstaller, create_service, start_proxy
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 

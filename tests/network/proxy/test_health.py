@@ -8,7 +8,7 @@ import aiohttp
 import pytest
 
 from orchestrator.network.proxy.health import HealthCheck, HealthCheckServer, build_health_checks
-from orchestrator.network.proxy.service_ports import ProxyLocation
+from orchestrator.network.proxy.topology import ProxyLocation
 
 LOCATION = ProxyLocation(
     node_addresses=("127.0.0.1", "10.0.0.1", "10.0.0.2"), nodes=(("a", "10.0.0.1"), ("b", "10.0.0.2"))

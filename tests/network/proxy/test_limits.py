@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.userspace import tcp, udp
 from tests.http.limits.clients import ManualTime, RawClients, run_until, settle
 from tests.network.proxy.userspace import free_frontend, route_to, run_echo_server, start_dataplane

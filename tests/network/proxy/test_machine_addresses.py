@@ -6,7 +6,7 @@ from actors import child
 from orchestrator.network.proxy.actor import ServiceProxy
 from orchestrator.network.proxy.forwarding import KernelForwarding
 from orchestrator.network.proxy.node_ports import PortReservations
-from orchestrator.network.proxy.service_ports import ProxyLocation
+from orchestrator.network.proxy.topology import ProxyLocation
 from tests.network.proxy.harness import FakeDnatInstaller, ProxyHarness, create_service
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 

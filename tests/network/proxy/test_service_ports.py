@@ -1,14 +1,9 @@
 from __future__ import annotations
 
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.plan import plan_dataplane
-from orchestrator.network.proxy.service_ports import (
-    Endpoint,
-    ExternalPolicy,
-    Frontend,
-    ProxyLocation,
-    ServicePort,
-    build_service_ports,
-)
+from orchestrator.network.proxy.service_ports import ExternalPolicy, Frontend, ServicePort, build_service_ports
+from orchestrator.network.proxy.topology import ProxyLocation
 from tests.network.proxy.manifests import METADATA, Object, endpoint, endpoint_slice, service
 
 CLUSTER = Frontend("TCP", "127.96.0.9", 80)

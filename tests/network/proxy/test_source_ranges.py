@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
-from orchestrator.network.proxy.service_ports import ProxyLocation, build_service_ports
+from orchestrator.network.proxy.service_ports import build_service_ports
 from orchestrator.network.proxy.source_ranges import is_client_allowed
+from orchestrator.network.proxy.topology import ProxyLocation
 
 LOCATION = ProxyLocation(node_addresses=("127.0.0.1", "198.51.100.1"))
 BALANCER, BALANCER_IPV6, CLUSTER = "192.0.2.7", "2001:db8::7", "10.96.0.9"

@@ -7,7 +7,8 @@ from typing import cast
 
 import pytest
 
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from orchestrator.network.proxy.candidates import Endpoint
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 from orchestrator.network.proxy.userspace.dataplane import UserspaceDataplane
 from tests.network.proxy.userspace import (
     apply_ports,

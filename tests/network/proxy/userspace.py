@@ -8,8 +8,9 @@ import socket
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
 
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.plan import plan_dataplane
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 from orchestrator.network.proxy.userspace.dataplane import UserspaceDataplane
 
 

@@ -6,8 +6,9 @@ import pytest
 
 from orchestrator.machine_network.pod_routes import RouterAddresses
 from orchestrator.machine_network.router_state import STATE_FILE, RouterMode, RouterState, write_router_state
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.entry_rules import PlanScope
-from orchestrator.network.proxy.service_ports import Endpoint, ExternalPolicy, Frontend, ServicePort
+from orchestrator.network.proxy.service_ports import ExternalPolicy, Frontend, ServicePort
 from orchestrator.network.router.services import RouterForwarding
 
 LOWER, UPPER = IPv4Network("198.18.0.0/24"), IPv4Network("198.18.1.0/24")

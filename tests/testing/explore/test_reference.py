@@ -4,6 +4,7 @@ import shlex
 
 import pytest
 
+from orchestrator.testing.explore.errors import ExploreError
 from orchestrator.testing.explore.optional_fields import list_optional_fields, omit_field
 from orchestrator.testing.explore.oracles import baseline
 from orchestrator.testing.explore.oracles.counts import list_excess_events, list_lacking_events
@@ -14,7 +15,7 @@ from orchestrator.testing.explore.oracles.updates import compare_fresh_creation
 from orchestrator.testing.explore.planning import build_plans, order_plans
 from orchestrator.testing.explore.plans import Plan
 from orchestrator.testing.explore.records import Lifecycle, ObjectState, Refusal, RunResult, StepRecord, Write
-from orchestrator.testing.explore.scenario import ExploreError, Step
+from orchestrator.testing.explore.sources import Step
 
 
 def build_run(*objects, lifecycle=(), **fields):

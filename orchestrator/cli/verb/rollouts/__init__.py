@@ -1,4 +1,4 @@
 """``podium rollout`` for Deployments, StatefulSets and DaemonSets.
 
-In reading order: ``rollout`` (the subcommands), ``rollout_state`` (progress), ``rollout_history`` (revisions).
+In reading order: ``rollout`` (the subcommands), ``rollout_history`` (revisions).
 """

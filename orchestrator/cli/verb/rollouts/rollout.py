@@ -6,6 +6,7 @@ import argparse
 import time
 from typing import Any
 
+from orchestrator.api.rollout_state import get_rollout_state
 from orchestrator.apimachinery.timestamps import rfc3339, rfc3339_micro
 from orchestrator.cli.errors import CommandError, NeedsKubectl
 from orchestrator.cli.parsing import add_enabled_switch, refuse_flags_of_other_actions
@@ -16,7 +17,6 @@ from orchestrator.cli.remote.selection import SelectedObject, add_selection_argu
 from orchestrator.cli.show.progress import show_progress
 from orchestrator.cli.show.results import add_result_arguments
 from orchestrator.cli.verb.rollouts import rollout_history as past
-from orchestrator.cli.verb.rollouts.rollout_state import get_rollout_state
 from orchestrator.cli.verb.visiting import Action, Result, visit_selection
 from orchestrator.terminal.table import format_table
 

@@ -21,7 +21,8 @@ from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.probes.prober import Prober, SimulatedProber, SlowProber
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule, describe_rule, read_rule
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
+from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
 from orchestrator.kubelet.volumes.simulated_volume_manager import SimulatedVolumeManager
 
 

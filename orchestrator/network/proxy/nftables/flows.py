@@ -14,7 +14,8 @@ from contextlib import contextmanager
 from ipaddress import ip_address, ip_network
 from typing import Any, NamedTuple
 
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from orchestrator.network.proxy.candidates import Endpoint
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 
 IPS_SEEN_REPLY, IPS_NAT_MASK = 0x2, 0x30
 """Bits of an entry's status, from linux/netfilter/nf_conntrack_common.h."""

@@ -9,8 +9,9 @@ from collections.abc import Callable
 
 from actors.patterns.tasks import RequestTasks
 from orchestrator.network.proxy.balancer import EndpointBalancer
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.listening import build_listen_arguments
-from orchestrator.network.proxy.service_ports import Endpoint, ServicePort
+from orchestrator.network.proxy.service_ports import ServicePort
 
 MAX_CONNECTIONS = 4096
 """The most connections of one forwarder. Further ones are reset, so that clients fail fast and can retry elsewhere."""

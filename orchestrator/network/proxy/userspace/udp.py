@@ -13,8 +13,9 @@ from typing import Any, cast
 
 from actors.patterns.tasks import RequestTasks
 from orchestrator.network.proxy.balancer import EndpointBalancer
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.listening import bind_socket
-from orchestrator.network.proxy.service_ports import Endpoint, ServicePort
+from orchestrator.network.proxy.service_ports import ServicePort
 
 MAX_SESSIONS = 1024
 """The most client sessions per forwarder; each has a socket. The least recently used session is closed first."""

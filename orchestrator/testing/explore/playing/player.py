@@ -19,7 +19,8 @@ from orchestrator.testing.explore.playing.observation import Journal, StoreWatch
 from orchestrator.testing.explore.playing.silence import BRIEF_SECONDS, REACTION_SECONDS, SKIP_AFTER_SECONDS, Silence
 from orchestrator.testing.explore.playing.supervisor import StepFailed, Supervisor, Violation
 from orchestrator.testing.explore.records import Difference, Outcome, RunResult, Verdict, judge_differences
-from orchestrator.testing.explore.scenario import Scenario, Step
+from orchestrator.testing.explore.scenario import Scenario
+from orchestrator.testing.explore.sources import Step
 from orchestrator.testing.explore.testbed import Testbed
 
 UNLIMITED_FRAMES = 2**31 - 1

@@ -7,6 +7,7 @@ from pathlib import Path
 import msgspec
 
 from orchestrator.client.kinds import LEASES
+from orchestrator.testing.explore.errors import ExploreError
 from orchestrator.testing.explore.optional_fields import list_optional_fields
 from orchestrator.testing.explore.oracles.baseline import list_stuck_deletions
 from orchestrator.testing.explore.oracles.reference import Reference
@@ -17,7 +18,7 @@ from orchestrator.testing.explore.playing.silence import BRIEF_SECONDS
 from orchestrator.testing.explore.playing.supervisor import StepFailed, Violation
 from orchestrator.testing.explore.playing.variations import play_variation
 from orchestrator.testing.explore.records import Difference, Outcome, Rank, RunResult, Verdict, judge_differences
-from orchestrator.testing.explore.scenario import ExploreError, Scenario
+from orchestrator.testing.explore.scenario import Scenario
 from orchestrator.testing.explore.testbed import WEBHOOK_FAILURE, Testbed
 
 

@@ -10,11 +10,13 @@ from collections.abc import Callable
 
 from orchestrator.client.protocol import Request, Verb
 from orchestrator.testing.explore import processes
+from orchestrator.testing.explore.errors import ExploreError
 from orchestrator.testing.explore.oracles.masking import is_ignored
 from orchestrator.testing.explore.playing.observation import Journal
 from orchestrator.testing.explore.playing.silence import TICK_SECONDS, Silence
 from orchestrator.testing.explore.records import Difference, Rank
-from orchestrator.testing.explore.scenario import ExploreError, Scenario, Step
+from orchestrator.testing.explore.scenario import Scenario
+from orchestrator.testing.explore.sources import Step
 from orchestrator.testing.explore.testbed import Testbed
 
 REFUSAL_SECONDS = 3.0

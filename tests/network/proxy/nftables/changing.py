@@ -20,7 +20,8 @@ from typing import Any
 from orchestrator.network.proxy.entry_rules import DnatPlan, PodOrigin, build_service_ruleset
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.kernel import NftablesTable, load_commands
-from orchestrator.network.proxy.service_ports import ProxyLocation, ServicePort, build_service_ports
+from orchestrator.network.proxy.service_ports import ServicePort, build_service_ports
+from orchestrator.network.proxy.topology import ProxyLocation
 
 SERVICES = 40
 SEED = 18

@@ -13,11 +13,12 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
 from orchestrator.network.proxy.entry_rules import DnatPlan
 from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
-from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from orchestrator.network.proxy.service_ports import Frontend, ServicePort
 
 FRONTEND, CLIENT = Frontend("UDP", "10.96.0.7", 53), "10.1.0.7"
 NEAR, FAR = Endpoint("10.1.0.1", 5353), Endpoint("10.1.0.2", 5353)

@@ -17,7 +17,7 @@ from orchestrator.network.proxy.nftables import kernel
 from orchestrator.network.proxy.node_ports import PortReservations
 from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 from orchestrator.network.proxy.policy.filter import PodFilter
-from orchestrator.network.proxy.service_ports import ProxyLocation
+from orchestrator.network.proxy.topology import ProxyLocation
 from tests.network.proxy.harness import create_service
 from tests.network.proxy.policy.harness import allow_port, create_pods
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.cli.verb.rollouts.rollout_state import get_rollout_state
+from orchestrator.api.rollout_state import get_rollout_state
 
 
 def deployment(**status: Any) -> dict[str, Any]:
