@@ -32,3 +32,7 @@ class Sites(Controller, kind="sites.example.com/v1"):
             yield SetCondition("Ready", False, "SecretMissing")
         else:
             yield SetCondition("Ready", True, "SecretFound")
+
+
+class ShopSites(Sites, namespace="shop", labels={"secrets": "example.com/login"}):
+    """Reconciles the Sites of one namespace, and needs only a Role there."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Any, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol, TypeVar
 
 import msgspec
 
@@ -12,7 +12,6 @@ from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.label_indexes import LabelIndex, SelectorIndex
 from orchestrator.client.kinds import Kind
-from orchestrator.client.scope import EVERYTHING
 from orchestrator.client.view import PartDecoder, View
 
 Index = Callable[[View], Iterable[str]]
@@ -62,6 +61,19 @@ class Selector(Protocol):
     def matches(self, labels: Any) -> bool: ...
 
 
+class Scope(NamedTuple):
+    """The objects of a kind that a cache follows: one namespace and a label selector. An empty field sets no limit."""
+
+    namespace: str = ""
+    labels: str = ""
+
+    def contains(self, namespace: str, labels: Mapping[str, str] | None) -> bool:
+        return self.namespace in ("", namespace) and selectors.parse_label_selector(self.labels).matches(labels)
+
+
+EVERYTHING = Scope()
+
+
 class Change(msgspec.Struct, frozen=True, gc=False):
     """One object before and after a change at ``revision``.
 
@@ -97,7 +109,6 @@ class Cache:
         self.synced = False
         """Whether the kind has been listed, or is known to be empty. If not, a missing object may still exist."""
         self.scope = EVERYTHING
-        """The objects of the kind that the cache follows."""
         self.refusal = ""
         """Why the server refuses to list the kind for a controller that waits for it; "" if it does not refuse."""
         self.is_required = False

@@ -14,14 +14,13 @@ from contextlib import suppress
 import msgspec
 
 from actors import ActorError, Ref, System
-from orchestrator.client.cache import Cache, CacheStatistics, Index, MutableCache
+from orchestrator.client.cache import EVERYTHING, Cache, CacheStatistics, Index, MutableCache, Scope
 from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
 from orchestrator.client.kinds import Kind
 from orchestrator.client.messages import Enqueue, InformerRequest, RequestProgress, Subscribed, WaitForSync
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
-from orchestrator.client.scope import EVERYTHING, Scope
 from orchestrator.client.subscription import Keys, Subscriptions
 
 SpawnInformer = Callable[[Callable[[], Informer], str], Awaitable[Ref[InformerRequest]]]

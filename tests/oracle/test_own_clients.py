@@ -111,10 +111,6 @@ async def test_a_controller_reconciles_under_a_lease(kubeconfig, podium, tmp_pat
             await running
 
 
-class ShopSites(websites.Sites, namespace="shop", labels={"secrets": "example.com/login"}):
-    pass
-
-
 class Misspelt(Controller, kind="sites.example.com/v1", namespace="shop"):
     login = Reference("secret", name=lambda site: "login")
 
@@ -132,7 +128,7 @@ async def test_a_controller_with_only_the_role_of_the_guide_follows_a_secret(kub
     podium("create secret generic login -n shop")
     access = replace(load_kubeconfig(kubeconfig), impersonation=(("Impersonate-User", "ada"),))
     with capture_logs() as logs:
-        running = asyncio.create_task(run_controllers(ShopSites, Misspelt, access=access))
+        running = asyncio.create_task(run_controllers(websites.ShopSites, Misspelt, access=access))
         try:
             for change, ready in [
                 ("get secret login", False),

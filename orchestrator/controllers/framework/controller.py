@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import cached_property
-from typing import Any, ClassVar, NamedTuple, assert_never
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, assert_never
 
 import msgspec
 
@@ -28,7 +28,9 @@ from orchestrator.controllers.framework.outcome import DONE, Outcome, list_faile
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.reconciler import Reconciler
 from orchestrator.controllers.framework.references import ReferenceTracker, find_references
-from orchestrator.controllers.framework.scopes import ByKind
+
+if TYPE_CHECKING:
+    from orchestrator.controllers.framework.scopes import ByKind
 
 MIN_REQUEUE_SECONDS = 1.0
 """The delay for a ``RequeueAt`` whose time has already passed, so that a faulty plan does not cause a busy loop."""
@@ -69,7 +71,10 @@ class Controller(Reconciler):
         **options: Any,
     ) -> None:
         super().__init_subclass__(**options)
-        cls._scopes = cls._scopes.override(cls.__name__, namespace, labels)
+        if namespace is not None or labels is not None:
+            from orchestrator.controllers.framework.scopes import Scopes  # No built-in controller needs it.
+
+            cls._scopes = (cls._scopes or Scopes()).override(cls.__name__, namespace, labels)
         if kind is not None:
             cls.kind = parse_kind(kind) if isinstance(kind, str) else kind
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
 from operator import attrgetter
-from typing import Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 import msgspec
 
@@ -18,7 +18,7 @@ from actors.trace import Trace
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.callbacks import describe_value, list_results
-from orchestrator.client.cache import Cache, Index
+from orchestrator.client.cache import EVERYTHING, Cache, Index
 from orchestrator.client.client import Client, decode_response
 from orchestrator.client.errors import TransportError
 from orchestrator.client.informers import Informers
@@ -34,7 +34,6 @@ from orchestrator.client.metrics.components import (
 from orchestrator.client.metrics.queues import collect_queue_samples
 from orchestrator.client.protocol import Request, Response
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
-from orchestrator.client.scope import EVERYTHING
 from orchestrator.client.subscription import no_keys
 from orchestrator.client.view import View
 from orchestrator.client.workqueue import BACKOFF_MAX_SECONDS, QueueStatistics, WorkItem, WorkQueue
@@ -42,10 +41,12 @@ from orchestrator.controllers.framework.freshness import STALE_SECONDS, Freshnes
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.pace import Pace
-from orchestrator.controllers.framework.scopes import Scopes
 from orchestrator.controllers.framework.status_pacer import StatusPacer
 from orchestrator.controllers.framework.time_slice import TimeSlice
 from orchestrator.health import BackgroundWork
+
+if TYPE_CHECKING:
+    from orchestrator.controllers.framework.scopes import Scopes
 
 BUSY_BACKLOG = 16
 """A controller for which this many keys wait is under load."""
@@ -85,7 +86,7 @@ class Reconciler(Actor):
     """Minimum time between two reconciles of one key: changes in between are handled by the later one together."""
     _burst: ClassVar[int] = 0
     """How often in a row a key is exempt from ``pace_seconds``, unless the controller is under load."""
-    _scopes: ClassVar[Scopes] = Scopes()
+    _scopes: ClassVar[Scopes | None] = None
     status_interval_seconds: ClassVar[float] = 0.0
     """Minimum time between two status updates of one key under load, for a controller that uses ``status_pacer``."""
 
@@ -211,7 +212,7 @@ class Reconciler(Actor):
         reads, self_ref = self.reads(), self.context.ref
         watches = list_results(self.watches(), WatchedKind, f"{type(self).__name__}.watches", "a WatchedKind")
         needed = [*reads.items(), *((watched.kind, watched.indexes) for watched in watches)]
-        if scopes := self._scopes.resolve(type(self).__name__, (kind for kind, _ in needed)):
+        if self._scopes is not None and (scopes := self._scopes.resolve(type(self).__name__, dict(needed))):
             self.informers = self.informers.limit(scopes)
             self._freshness = FreshnessTracker(self.informers, self.kind, self.caches)
         for kind, indexes in needed:

@@ -8,8 +8,8 @@ import msgspec
 
 from orchestrator.apimachinery.selectors import SelectorError, parse_label_selector
 from orchestrator.callbacks import describe_value
+from orchestrator.client.cache import EVERYTHING, Scope
 from orchestrator.client.kinds import Kind, parse_kind
-from orchestrator.client.scope import EVERYTHING, Scope
 
 ByKind = Mapping[str, str] | Mapping[Kind, str]
 
