@@ -11,7 +11,6 @@ from actors import Ref, Refused
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.display.secret_masking import mask_secret_history
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of_target
 from orchestrator.apiserver.frontend_messages import History, PastVersion, ReadHistory
@@ -79,6 +78,8 @@ async def read_history(
         versions += (_build_past_version(resource, change) for change in changes)
     withheld = await visibility.explain_hidden_values(attributes, versions[0].revision) if versions else ""
     if withheld:
+        from orchestrator.apimachinery.display.secret_masking import mask_secret_history  # Not needed for a start.
+
         mask_secret_history({f"revision {version.revision}": version.object for version in versions})
     return History(versions, exists, next=versions[0].revision if collector.is_full else before, withheld=withheld)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import glob
 import json
 import shlex
 from collections.abc import Callable
@@ -37,6 +36,8 @@ class CommandTable(msgspec.Struct, frozen=True):
 
 def explain_missing_answer(image: str, command: list[str]) -> str:
     """The error for a command that no behaviour describes, with a rule that does."""
+    import glob  # Not needed for a start.
+
     image, pattern = (json.dumps(glob.escape(text), ensure_ascii=False) for text in (image, " ".join(command)))
     return (
         f"a simulated container runs no program, and no behaviour describes the command `{shlex.join(command)}`. "
