@@ -310,8 +310,6 @@ class ComponentFactory:
 
     async def _wait_for_pod_isolation(self, pod: Pod, sandbox: Sandbox) -> None:
         """Wait until the NetworkPolicy rules cover a pod, or raise ``RuntimeFailure``."""
-        from orchestrator.kubelet.static.manifests import is_static_uid  # Its module loads the YAML parser.
-
         if pod.spec.host_network:
             return
         meta, hardware, is_static = pod.metadata, sandbox.hardware_address, is_static_uid(pod.uid)
