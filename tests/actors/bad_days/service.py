@@ -115,7 +115,9 @@ class Service:
         self.accounts = await spawn(Keyed(Ledger), name="accounts")
         self.visits = await spawn(Keyed(Ledger, idle_seconds=0.5), name="visits")
         self.queues = await spawn(Keyed(child(Jobs, Worker, PoolSize(0, 1)), idle_seconds=0.5), name="queues")
-        self.own_queue = await spawn(Jobs, Worker, PoolSize(0, 1), name="queue", backoff=Backoff(maximum=1.0))
+        self.own_queue = await repeat(
+            lambda: spawn(Jobs, Worker, PoolSize(0, 1), name="queue", backoff=Backoff(maximum=1.0))
+        )
         # No other system can stand in for this one with the second kind of alarms.
         self.alarms = [await spawn(Keyed(Alarm, idle_seconds=0.5), name=name) for name in ("alarms", self.system.name)]
 
