@@ -36,14 +36,20 @@ def provide_defaults(request: pytest.FixtureRequest) -> Iterator[ClientDefaults]
         if "_podium_kubeconfig" in request.fixturenames:
             defaults.isolate(request.getfixturevalue("tmp_path") / "kubeconfig")
         else:
-            block_defaults(defaults)
+            block_defaults(defaults, _get_base_folder(request))
         yield defaults
+
+
+def _get_base_folder(request: pytest.FixtureRequest) -> Path:
+    """The run's directory for temporary files, which a later run of pytest removes if this one is killed."""
+    factory: pytest.TempPathFactory = request.getfixturevalue("tmp_path_factory")
+    return factory.getbasetemp()
 
 
 @contextmanager
 def block_module_defaults(request: pytest.FixtureRequest) -> Iterator[None]:
     """Keep the fixtures and tests that use ``shared_cluster`` away from other clusters."""
-    block = request.config.stash[BLOCK_KEY] = ModuleBlock()
+    block = request.config.stash[BLOCK_KEY] = ModuleBlock(_get_base_folder(request))
     block.resume()
     try:
         yield
