@@ -133,7 +133,7 @@ async def test_a_kubeconfig_copy_that_missed_an_update_is_reported_and_updated_o
         kubeconfigs.publish(load_or_create_pki(config, f"https://127.0.0.1:{port}", time.time()).kubeconfig)
 
     publish(7001)
-    merge_cluster(data_dir, [copy], always_select=True)
+    merge_cluster(data_dir, [copy], select=True)
     intact = copy.read_text()
     copy.write_text("clusters: 5")
     publish(7002)
