@@ -18,7 +18,8 @@ from actors._core.call import read_call
 from actors._core.cell import Cell
 from actors._core.owned import ELSEWHERE, Later, start_task
 from actors.codec import UrgentFrame
-from actors.durable.digest import compute_digest
+from actors.durable.digest import compute_digest, matches_earlier_digest
+from actors.durable.fingerprint import compute_fingerprint, matches_fingerprint
 from actors.durable.replies import ReplyRecord, Running, Stashed
 from actors.durable.saver import StateSaver
 from actors.encoding.refusals import encode_refusal
@@ -75,9 +76,17 @@ class IdentifiedAsk:
         system = self._cell.system
         self._replies.remove_expired(system.clock.time())
         self._digest = compute_digest(message, system.codec.encode_raw)
-        if (record := self._replies.records.get(self._id)) is not None and record.digest != self._digest:
+        if (record := self._replies.records.get(self._id)) is not None and not self._is_repeat(message, record):
             raise Refused(REUSED, f"{self._cell.path} has had another message with the ID {self._id!r}")
         return await RESPONSES[self._find_state(record)](self, message)
+
+    def _is_repeat(self, message: Any, record: ReplyRecord) -> bool:
+        encode = self._cell.system.codec.encode_raw
+        if record.digest == self._digest:
+            return True
+        if record.layout:
+            return matches_fingerprint(message, encode, record.values_hash, record.layout)
+        return matches_earlier_digest(message, encode, record.digest)
 
     def _find_state(self, record: ReplyRecord | None) -> IdState:
         if record is None:
@@ -135,10 +144,13 @@ class IdentifiedAsk:
 
     async def _add_record_and_run(self, message: Any) -> Any:
         replies = self._replies
-        if replies.size >= replies.max_bytes:
+        if replies.counted_size >= replies.max_bytes:
             text = f"{self._cell.path} keeps {replies.max_bytes} bytes of replies, each for keep_replies_seconds"
             raise Refused(FULL, text)
-        replies.put(ReplyRecord(self._id, self._digest, self._cell.system.clock.time() + self._keep_seconds))
+        system = self._cell.system
+        values_hash, layout = compute_fingerprint(message, system.codec.encode_raw)
+        expires = system.clock.time() + self._keep_seconds
+        replies.put(ReplyRecord(self._id, self._digest, expires, values_hash=values_hash, layout=layout))
         return await self._run(message)
 
     async def _run(self, message: Any) -> Any:

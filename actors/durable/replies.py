@@ -14,8 +14,10 @@ class migrates, and cannot lose a reply.
 from __future__ import annotations
 
 from collections import OrderedDict
+from collections.abc import Iterator
 
 import msgspec
+from msgspec.structs import replace
 
 from actors.codec import Frame
 from actors.durable.state import MIN_EVENT_BYTES, REPLIES, REPLY_EVENT_PREFIXES, SNAPSHOT
@@ -26,7 +28,13 @@ MAX_REPLY_BYTES = 8 << 20
 CHANGE_SHARE = 0.25
 """The part of a store's largest change that the records may take. Fields, reminders and further events join them."""
 RECORD_BYTES = 32
-"""An upper estimate of the size of a stored record without its ID and reply."""
+"""What a record counts toward the limit besides its ID and reply."""
+FREE_LAYOUT_BYTES = 24
+"""The part of a layout that does not count toward the limit. That of a message with four fields fits."""
+FIXED_BYTES = 52
+"""An upper estimate of the size of a stored record without its ID, reply and layout."""
+EVENT_GROWTH = 1.5
+"""How much larger a record is in an event of its own than in a snapshot, where it shares its layout."""
 INLINE_BYTES = 1 << 10
 """Records of this size are repeated with each snapshot, however small it is."""
 EXTENSION = 3
@@ -34,7 +42,7 @@ EXTENSION = 3
 _encode = msgspec.msgpack.encode
 
 
-class ReplyRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
+class ReplyRecord(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True, gc=False):
     """What is stored for one ID. Fields may be appended, with defaults."""
 
     id: str
@@ -45,10 +53,22 @@ class ReplyRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
     status: int | None = None
     """``OK`` or ``REFUSED``; None until there is a reply."""
     body: bytes = b""
+    values_hash: bytes = b""
+    layout: bytes | None = None
+    """With ``values_hash``, the message's fingerprint. A record that 0.7.0 has written or repeated has none.
+
+    In an event, None stands for the layout of the preceding record.
+    """
 
     @property
     def size(self) -> int:
-        return RECORD_BYTES + len(self.id.encode()) + len(self.body)
+        return FIXED_BYTES + len(self.id.encode()) + len(self.body) + len(self.layout or b"")
+
+    @property
+    def counted_size(self) -> int:
+        """What counts toward ``Replies.max_bytes``."""
+        layout_bytes = max(0, len(self.layout or b"") - FREE_LAYOUT_BYTES)
+        return RECORD_BYTES + len(self.id.encode()) + len(self.body) + layout_bytes
 
 
 class Running(msgspec.Struct):
@@ -64,7 +84,8 @@ class Stashed(msgspec.Struct):
     frame: Frame
 
 
-_decode_records = msgspec.msgpack.Decoder(list[ReplyRecord]).decode
+_NO_RECORD = ReplyRecord("", b"", 0.0)
+_decode_list = msgspec.msgpack.Decoder(list[ReplyRecord]).decode
 _decode_event = msgspec.msgpack.Decoder(tuple[str, msgspec.msgpack.Ext]).decode
 
 
@@ -75,7 +96,7 @@ class Replies:
         self._key = key
         self._max_change_bytes = max_change_bytes
         self.max_bytes = int(min(MAX_REPLY_BYTES, max_change_bytes * CHANGE_SHARE))
-        self.size = 0
+        self.size = self.counted_size = 0
         self.records: OrderedDict[str, ReplyRecord] = OrderedDict()
         """By ID, the oldest first."""
         self.unsaved: dict[str, ReplyRecord] = {}
@@ -90,6 +111,7 @@ class Replies:
         self._remove_record(record.id)
         self.records[record.id] = self.unsaved[record.id] = record
         self.size += record.size
+        self.counted_size += record.counted_size
 
     def remove(self, ask_id: str) -> None:
         """Forget a record that has expired or was never stored."""
@@ -100,6 +122,7 @@ class Replies:
         self.unsaved.pop(ask_id, None)
         if (record := self.records.pop(ask_id, None)) is not None:
             self.size -= record.size
+            self.counted_size -= record.counted_size
 
     def remove_expired(self, now: float) -> None:
         """They leave the store with the next snapshot."""
@@ -125,7 +148,7 @@ class Replies:
             if name == SNAPSHOT:
                 state, events = bytes(extension.data), []
             else:
-                for record in _decode_records(extension.data):
+                for record in _decode_records(bytes(extension.data)):
                     self.put(record)
         self.unsaved.clear()
         follows_snapshot = stored.state is not None and stored.events[0].startswith(REPLY_EVENT_PREFIXES[0])
@@ -180,11 +203,25 @@ class Replies:
 
     def _reset_counts(self, state: bytes, base: list[bytes]) -> None:
         self._event_count, self._appended_bytes = len(base), 0
-        self._compaction_bytes = max(MIN_EVENT_BYTES, len(state) + sum(map(len, base)))
+        record_bytes = min(int(EVENT_GROWTH * sum(map(len, base))), MAX_REPLY_BYTES)
+        self._compaction_bytes = max(MIN_EVENT_BYTES, len(state) + record_bytes)
 
 
 def _encode_records(records: list[ReplyRecord]) -> bytes:
-    return _encode_event(REPLIES, _encode(records))
+    """A record omits what it shares with the preceding one."""
+    shortened, previous = [], _NO_RECORD
+    for record in records:
+        layout = record.layout or b""
+        shortened.append(replace(record, layout=None if layout == (previous.layout or b"") else layout))
+        previous = record
+    return _encode_event(REPLIES, _encode(shortened))
+
+
+def _decode_records(data: bytes) -> Iterator[ReplyRecord]:
+    previous = _NO_RECORD
+    for record in _decode_list(data):
+        previous = replace(record, layout=previous.layout if record.layout is None else record.layout)
+        yield previous
 
 
 def _encode_event(name: str, data: bytes) -> bytes:

@@ -14,7 +14,7 @@ from aiohttp import web
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 
 ROOT = Path(__file__).parents[2]
-DOCUMENTED_NAMES = {"_asdict", "_asyncio_future_blocking", "_exit", "_fields", "_replace"}
+DOCUMENTED_NAMES = {"_asdict", "_asyncio_future_blocking", "_exit", "_field_defaults", "_fields", "_replace"}
 USES = {
     # Ordinary tasks take over: tests/embedding/test_patched_asyncio.py.
     "actors/_core/tasks/support.py": "_enter_task _leave_task",
