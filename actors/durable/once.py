@@ -20,7 +20,7 @@ from actors._core.owned import ELSEWHERE, Later, start_task
 from actors.codec import UrgentFrame
 from actors.durable.digest import compute_digest, matches_earlier_digest
 from actors.durable.fingerprint import compute_fingerprint, matches_fingerprint
-from actors.durable.replies import ReplyRecord, Running, Stashed
+from actors.durable.replies import MAX_KEEP_SECONDS, ReplyRecord, Running, Stashed
 from actors.durable.saver import StateSaver
 from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import wrap
@@ -69,12 +69,12 @@ class IdentifiedAsk:
         self._saver = saver
         self._replies = saver.require_replies()
         self._id = ask_id
-        self._keep_seconds = keep_seconds
+        self._keep_seconds = min(keep_seconds, MAX_KEEP_SECONDS)
         self._running = Running()
 
     async def receive(self, message: Any) -> Any:
         system = self._cell.system
-        self._replies.remove_expired(system.clock.time())
+        self._replies.remove_expired(system.clock.time(), self._keep_seconds)
         self._digest = compute_digest(message, system.codec.encode_raw)
         if (record := self._replies.records.get(self._id)) is not None and not self._is_repeat(message, record):
             raise Refused(REUSED, f"{self._cell.path} has had another message with the ID {self._id!r}")
@@ -146,11 +146,14 @@ class IdentifiedAsk:
         replies = self._replies
         if replies.counted_size >= replies.max_bytes:
             text = f"{self._cell.path} keeps {replies.max_bytes} bytes of replies, each for keep_replies_seconds"
+            if replies.unsaved:  # The time from which the age of the records counts must survive an idle stop.
+                self._saver.reply_when_stored(self._frame, REFUSED, self._encode_refusal(Refused(FULL, text)))
+                return ELSEWHERE
             raise Refused(FULL, text)
         system = self._cell.system
         values_hash, layout = compute_fingerprint(message, system.codec.encode_raw)
         expires = system.clock.time() + self._keep_seconds
-        replies.put(ReplyRecord(self._id, self._digest, expires, values_hash=values_hash, layout=layout))
+        replies.put(ReplyRecord(self._id, self._digest, expires, None, b"", values_hash, layout, self._keep_seconds))
         return await self._run(message)
 
     async def _run(self, message: Any) -> Any:
@@ -195,7 +198,7 @@ class IdentifiedAsk:
 
     def _put_reply(self, status: int, body: bytes) -> None:
         expires = self._cell.system.clock.time() + self._keep_seconds
-        record = self._replies.records[self._id]
+        record = msgspec.structs.replace(self._replies.records[self._id], keep_seconds=self._keep_seconds)
         self._replies.put(msgspec.structs.replace(record, expires=expires, status=status, body=body))
 
     def _encode_refusal(self, refusal: Refused) -> bytes:

@@ -13,7 +13,8 @@ class migrates, and cannot lose a reply.
 
 from __future__ import annotations
 
-from collections import OrderedDict
+import heapq
+import math
 from collections.abc import Iterator
 
 import msgspec
@@ -31,10 +32,12 @@ RECORD_BYTES = 32
 """What a record counts toward the limit besides its ID and reply."""
 FREE_LAYOUT_BYTES = 24
 """The part of a layout that does not count toward the limit. That of a message with four fields fits."""
-FIXED_BYTES = 52
+FIXED_BYTES = 60
 """An upper estimate of the size of a stored record without its ID, reply and layout."""
 EVENT_GROWTH = 1.5
 """How much larger a record is in an event of its own than in a snapshot, where it shares its layout."""
+MAX_KEEP_SECONDS = 1e11
+"""Stands for an infinite time, from which the age of a record could not be computed."""
 INLINE_BYTES = 1 << 10
 """Records of this size are repeated with each snapshot, however small it is."""
 EXTENSION = 3
@@ -55,10 +58,9 @@ class ReplyRecord(msgspec.Struct, frozen=True, array_like=True, omit_defaults=Tr
     body: bytes = b""
     values_hash: bytes = b""
     layout: bytes | None = None
-    """With ``values_hash``, the message's fingerprint. A record that 0.7.0 has written or repeated has none.
-
-    In an event, None stands for the layout of the preceding record.
-    """
+    """With ``values_hash``, the message's fingerprint. A record that 0.7.0 has written or repeated has none."""
+    keep_seconds: float | None = None
+    """The record was written this long before ``expires``, or earlier. A record of 0.7.0 does not tell."""
 
     @property
     def size(self) -> int:
@@ -84,7 +86,6 @@ class Stashed(msgspec.Struct):
     frame: Frame
 
 
-_NO_RECORD = ReplyRecord("", b"", 0.0)
 _decode_list = msgspec.msgpack.Decoder(list[ReplyRecord]).decode
 _decode_event = msgspec.msgpack.Decoder(tuple[str, msgspec.msgpack.Ext]).decode
 
@@ -97,8 +98,11 @@ class Replies:
         self._max_change_bytes = max_change_bytes
         self.max_bytes = int(min(MAX_REPLY_BYTES, max_change_bytes * CHANGE_SHARE))
         self.size = self.counted_size = 0
-        self.records: OrderedDict[str, ReplyRecord] = OrderedDict()
+        self.records: dict[str, ReplyRecord] = {}
         """By ID, the oldest first."""
+        self._keep_seconds = math.inf  # as of the last ``remove_expired``
+        self._deadlines: dict[str, float] = {}  # by ID; before ``expires`` if ``_keep_seconds`` has been lowered
+        self._queue: list[tuple[float, str]] = []  # a heap of the deadlines, including replaced ones
         self.unsaved: dict[str, ReplyRecord] = {}
         self.unfinished: dict[str, Running | Stashed] = {}
         """The IDs that this instance has begun to handle."""
@@ -112,6 +116,11 @@ class Replies:
         self.records[record.id] = self.unsaved[record.id] = record
         self.size += record.size
         self.counted_size += record.counted_size
+        deadline = record.expires - max(0.0, (record.keep_seconds or 0.0) - self._keep_seconds)
+        self._deadlines[record.id] = deadline
+        heapq.heappush(self._queue, (deadline, record.id))
+        if len(self._queue) > 2 * len(self._deadlines):
+            self._rebuild_queue()
 
     def remove(self, ask_id: str) -> None:
         """Forget a record that has expired or was never stored."""
@@ -121,19 +130,41 @@ class Replies:
     def _remove_record(self, ask_id: str) -> None:
         self.unsaved.pop(ask_id, None)
         if (record := self.records.pop(ask_id, None)) is not None:
+            del self._deadlines[ask_id]
             self.size -= record.size
             self.counted_size -= record.counted_size
 
-    def remove_expired(self, now: float) -> None:
-        """They leave the store with the next snapshot."""
-        for _ in range(len(self.records)):
-            record = next(iter(self.records.values()))
-            if record.expires > now:
-                return
-            if isinstance(self.unfinished.get(record.id), Running):
-                self.records.move_to_end(record.id)
+    def remove_expired(self, now: float, keep_seconds: object) -> None:
+        """Also remove those that are older than ``keep_seconds``, if valid. They leave the store with a snapshot."""
+        if isinstance(keep_seconds, int | float) and 0 < min(keep_seconds, MAX_KEEP_SECONDS) != self._keep_seconds:
+            self._compute_deadlines(now, min(keep_seconds, MAX_KEEP_SECONDS))
+        running = []
+        while self._queue and self._queue[0][0] <= now:
+            deadline, ask_id = entry = heapq.heappop(self._queue)
+            if self._deadlines.get(ask_id) != deadline:
+                continue
+            if isinstance(self.unfinished.get(ask_id), Running):
+                running.append(entry)
             else:
-                self.remove(record.id)
+                self.remove(ask_id)
+        for entry in running:
+            heapq.heappush(self._queue, entry)
+
+    def _compute_deadlines(self, now: float, keep_seconds: float) -> None:
+        """A record of unknown age is at least as old as the next one. If it is the last, its age counts from now."""
+        self._keep_seconds, written = keep_seconds, None
+        for record in reversed(list(self.records.values())):
+            if record.keep_seconds:
+                written = record.expires - record.keep_seconds
+            elif written is None and record.expires > now + keep_seconds:
+                expires = min(record.expires, now + MAX_KEEP_SECONDS)
+                self.put(replace(record, expires=expires, keep_seconds=expires - now))
+                written = now
+            self._deadlines[record.id] = min(record.expires, (now if written is None else written) + keep_seconds)
+        self._rebuild_queue()
+
+    def _rebuild_queue(self) -> None:
+        self._queue = sorted((deadline, ask_id) for ask_id, deadline in self._deadlines.items())
 
     # Loading
 
@@ -208,20 +239,22 @@ class Replies:
 
 
 def _encode_records(records: list[ReplyRecord]) -> bytes:
-    """A record omits what it shares with the preceding one."""
-    shortened, previous = [], _NO_RECORD
+    """A record has None for the layout and ``keep_seconds`` if it shares both with the preceding one."""
+    shortened, previous = [], (b"", 0.0)
     for record in records:
-        layout = record.layout or b""
-        shortened.append(replace(record, layout=None if layout == (previous.layout or b"") else layout))
-        previous = record
+        shared = (record.layout or b"", record.keep_seconds or 0.0)
+        layout, keep_seconds = (None, None) if shared == previous else shared
+        shortened.append(replace(record, layout=layout, keep_seconds=keep_seconds))
+        previous = shared
     return _encode_event(REPLIES, _encode(shortened))
 
 
 def _decode_records(data: bytes) -> Iterator[ReplyRecord]:
-    previous = _NO_RECORD
+    layout, keep_seconds = None, None
     for record in _decode_list(data):
-        previous = replace(record, layout=previous.layout if record.layout is None else record.layout)
-        yield previous
+        if record.layout is not None:
+            layout, keep_seconds = record.layout, record.keep_seconds
+        yield replace(record, layout=layout, keep_seconds=keep_seconds)
 
 
 def _encode_event(name: str, data: bytes) -> bytes:

@@ -140,7 +140,7 @@ class StateSaver:
         return self._journal.find_pending_entry(self._key) if change is None else self._write_change(change)
 
     def _add_replies(self, replies: Replies, change: Change | None) -> Change:
-        replies.remove_expired(self._cell.system.clock.time())
+        replies.remove_expired(self._cell.system.clock.time(), getattr(self._cell.actor, "keep_replies_seconds", None))
         if replies.needs_snapshot() and (change is None or change.state is None):
             try:
                 change = self._state.collect_snapshot()

@@ -11,6 +11,8 @@ from actors.testing import MemoryStore
 from tests.actors.durable.till import TILLS, Pay, Till, Total
 
 DAY_SECONDS = 86_400.0
+RELEASED_REPLIES = "92a92f2f7265706c696573c71b039195a161c408595b9b4efa8b2028cb7ff000000000000000c40105"
+"""The event in which 0.7.0 keeps the reply to ``Pay(5)`` with the ID "a" forever."""
 
 
 class MeasuringStore:
@@ -80,6 +82,46 @@ async def test_a_full_actor_refuses_new_ids_and_forgets_no_reply():
         assert await till.ask(Pay(1)) == 11
         await asyncio.sleep(DAY_SECONDS + 1.0)
         assert await till.ask(Pay(1), id="further") == 12
+
+
+async def pay_once(store, keep_seconds, ask_id):
+    """Start a till with this setting, and return its reply or the code of its refusal."""
+    async with System(store=store) as system:
+        till = await system.spawn(type("Till", (Till,), {"keep_replies_seconds": keep_seconds}), name="till")
+        try:
+            return await till.ask(Pay(1), id=ask_id)
+        except Refused as refusal:
+            return refusal.code
+
+
+@pytest.mark.parametrize("earlier_seconds", [DAY_SECONDS, float("inf")])
+async def test_a_lower_setting_frees_a_full_actor_of_the_replies_that_are_older(earlier_seconds):
+    """SEMANTICS 22.26"""
+    store = MeasuringStore(4 * 350)
+    for number in range(10):
+        await pay_once(store, earlier_seconds, f"{number:02}")
+        await asyncio.sleep(10.0)
+    assert await pay_once(store, 200.0, "further") == "replies full"
+    assert [await pay_once(store, 55.0, ask_id) for ask_id in ("further", "05", "04")] == [11, 6, 12]
+
+
+async def test_an_old_reply_does_not_keep_newer_ones_from_expiring():
+    """SEMANTICS 22.26"""
+    store = MeasuringStore()
+    assert [await pay_once(store, DAY_SECONDS, "old"), await pay_once(store, 60.0, "new")] == [1, 2]
+    await asyncio.sleep(61.0)
+    assert [await pay_once(store, DAY_SECONDS, ask_id) for ask_id in ("old", "new")] == [1, 3]
+
+
+async def test_a_lower_setting_frees_an_actor_that_is_full_of_released_replies_although_it_restarts():
+    """SEMANTICS 22.9, 22.26"""
+    store = MeasuringStore(4 * 34)
+    store.inner.apply([Change("till", bytes.fromhex("81a5746f74616c05"), [bytes.fromhex(RELEASED_REPLIES)])])
+    for _ in range(3):
+        assert await pay_once(store, 60.0, "b") == "replies full"
+        assert await pay_once(store, 60.0, "a") == "id reused"
+        await asyncio.sleep(25.0)
+    assert await pay_once(store, 60.0, "b") == 6
 
 
 @pytest.mark.slow
@@ -154,10 +196,11 @@ async def test_fields_events_reminders_and_replies_of_any_size_survive_restarts_
 
 async def test_the_first_stored_form_of_replies_opens():
     """SEMANTICS 22.9"""
-    replies = "92a92f2f7265706c696573c71b039195a161c408595b9b4efa8b2028cb7ff000000000000000c40105"
     snapshot = "92aa2f2f736e617073686f74d70381a5746f74616c0c"
     store = MemoryStore()
-    store.apply([Change("till", bytes.fromhex("81a5746f74616c05"), [bytes.fromhex(replies), bytes.fromhex(snapshot)])])
+    store.apply(
+        [Change("till", bytes.fromhex("81a5746f74616c05"), [bytes.fromhex(RELEASED_REPLIES), bytes.fromhex(snapshot)])]
+    )
     async with System(store=store) as system:
         till = await system.spawn(Till, name="till")
         assert (await till.ask(Pay(5), id="a"), await till.ask(Total())) == (5, 12)
