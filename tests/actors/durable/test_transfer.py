@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from actors import Keyed, System
-from actors.testing import run
+from actors.testing import MemoryStore, run
 from actors.testing.store import MemorySession
 from tests.actors.durable import guide_bank
 from tests.actors.durable.guide_bank import ask_until_answered, bank, transfer
@@ -43,6 +43,42 @@ def test_a_process_that_is_killed_before_or_after_any_commit_completes_the_trans
         if status == 0:
             break
     assert step > MIN_STEPS
+
+
+@pytest.mark.parametrize("outage_days", [0, 2, 400])
+def test_a_transfer_completes_once_after_an_outage_of_any_length(outage_days):
+    async def run_with_outage(last_commit):
+        store, commits = MemoryStore(), []
+        commit = store.commit
+
+        async def record_and_commit(changes):
+            commits.append(list(changes))
+            await commit(changes)
+
+        store.commit = record_and_commit
+        async with System(store=store) as system:
+            await system.spawn(Keyed(bank.Account), name="accounts")
+            await ask_until_answered(system, "ann", bank.Credit(100))
+            first = len(commits)
+            await ask_until_answered(system, "ann", rent := bank.Transfer("rent", "bob", 30), "rent")
+            await asyncio.sleep(1.0)
+        survivor = MemoryStore()
+        for changes in commits[: first + last_commit]:
+            survivor.apply(changes)
+        await asyncio.sleep(outage_days * 86_400.0)
+        async with System(store=survivor) as system:
+            await system.spawn(Keyed(bank.Account), name="accounts")
+            await ask_until_answered(system, "ann", rent, "rent")
+            await asyncio.sleep(120.0)
+            balances = [await ask_until_answered(system, owner, bank.Balance()) for owner in ("ann", "bob")]
+        return balances, first + last_commit >= len(commits)
+
+    for last_commit in itertools.count():
+        balances, is_complete = run(run_with_outage(last_commit))
+        assert balances == [70, 30], last_commit
+        if is_complete:
+            break
+    assert last_commit >= 3
 
 
 @pytest.mark.parametrize("victims", ["a", "b", "ab"])
