@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import math
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Mapping
@@ -61,7 +62,7 @@ class CanonicalEncoder(ABC):
                 continue
             try:
                 body = self._encode_value(value, name)
-            except (TypeError, ValueError):  # Only the model's own serializer can convert the value.
+            except Exception:  # Only the model's own serializer can convert the value.
                 data = encode_custom_value(record)
                 body = self._encode_value(data.get(name) if isinstance(data, dict) else data, name)
             mark = crc32(f"{place} {label} {name}".encode())
@@ -78,7 +79,7 @@ class CanonicalEncoder(ABC):
         if isinstance(value, Enum):
             return self._encode_value(value.value, place)
         if isinstance(value, float | Decimal):
-            return encode(_normalize_number(Decimal.from_float(value) if isinstance(value, float) else value))
+            return encode(_normalize_number(value))
         if _list_fields(cls) is not None and not (is_pydantic_model(cls) and find_registered_base(cls)):
             return self.encode_fields(value, place, self.find_label(cls, place))
         if isinstance(value, Mapping):
@@ -100,17 +101,21 @@ class CanonicalEncoder(ABC):
     def _is_default(self, value: Any, body: bytes, default: Any, place: str) -> bool:
         """Decoding may have converted the default, as it does the tuple in ``tags: list[str] = ()``."""
         if default is not msgspec.NODEFAULT and default is not GENERATED:
-            with suppress(TypeError, ValueError, OverflowError):  # A default need not be encodable.
+            with suppress(Exception):  # A default need not be encodable.
                 return value is default or body == self._encode_value(default, place)
         return False
 
 
-def _normalize_number(number: Decimal) -> Any:
-    """``Decimal.normalize`` would round to the precision of the context."""
-    if not number.is_finite():
-        return {"number": str(number)}
+def _normalize_number(number: float | Decimal) -> Any:
+    """An integer or a float if one equals ``number``. ``Decimal.normalize`` would round."""
+    if isinstance(number, float):
+        return int(number) if number.is_integer() and -_MAX_INTEGER // 2 <= number < _MAX_INTEGER else float(number)
+    if number.is_nan():
+        return math.nan
     if -_MAX_INTEGER // 2 <= number < _MAX_INTEGER and number == int(number):
         return int(number)
+    if Decimal.from_float(float(number)) == number:
+        return float(number)
     digits = "".join(map(str, number.as_tuple().digits)).rstrip("0")
     return {"number": (number.is_signed(), digits, number.adjusted())}
 

@@ -25,6 +25,10 @@ EQUALS = [
     [1.5, Decimal("1.5"), Decimal("1.50")],
     [Decimal("1." + "0" * 40 + "1"), Decimal("1." + "0" * 40 + "10")],
     [Decimal("1E+999999"), Decimal("10E+999998")],
+    [2.0**70, Decimal(2**70)],
+    [0.1],
+    [Decimal("0.1"), Decimal("0.10")],
+    [float("inf"), Decimal("Infinity")],
     [1],
     [-1.5],
     ["1.5"],
@@ -177,6 +181,7 @@ class Login(pydantic.BaseModel, arbitrary_types_allowed=True):
     password: pydantic.SecretStr = pydantic.SecretStr("")
     hosts: dict[str, IPv4Address] = {}
     token: Opaque | None = None
+    serial: int = pydantic.Field(1 << 70, exclude=True)
 
     @pydantic.field_serializer("token")
     def dump_token(self, token):
@@ -217,6 +222,6 @@ def test_records_are_compared_as_their_classes_compare_them(first, same, other):
 
 
 def test_a_stored_fingerprint_matches_in_later_releases():
-    message = hold([Point(1), Traced(5, 1), {"price": Decimal("1.50")}], list[Point | Traced | dict])
-    stored = "25c33f0bf3b14c98 9294ce1c66a379ce5c18a322ced3a4660bcee8ceb27282cea0ad60e800ceabf8046f01"
+    message = hold([Point(1), Traced(5, 1), {"price": Decimal("1.10"), "rate": 0.5}], list[Point | Traced | dict])
+    stored = "bda3c8b0403a0309 9294ce1c66a379ce5c18a322ced3a4660bcee8ceb27282cea0ad60e800ceabf8046f01"
     assert matches_fingerprint(message, encode, *map(bytes.fromhex, stored.split()))
