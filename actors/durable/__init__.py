@@ -7,7 +7,8 @@ Modules in reading order:
   ``state`` (snapshots and events), ``initial`` (the values of a new actor), ``snapshot`` (the stored form),
   ``field_codec`` (encodes the fields), ``read_back`` (refuses values that would not be read back),
   ``lookalikes`` (warns about declarations that store nothing).
-- Asks with IDs: ``once`` (runs the handler or repeats its reply), ``replies`` (their stored form), ``digest``.
+- Asks with IDs: ``once`` (runs the handler or repeats its reply), ``replies`` (their stored form),
+  ``fingerprint`` (recognizes a repeat), ``canonical`` (one encoding for equal values), ``digest`` (the hash of 0.7.0).
 - A changed class: ``migrations/``.
 - Stored work: ``schedule`` (due times on the wall clock), ``reminders``,
   ``stranded`` (warns about names under which the work would not be found again).
