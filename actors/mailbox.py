@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import msgspec
 
-from actors._core.call import TickCall, is_cancelled_tick
+from actors._core.call import TickCall, is_cancelled_tick, read_call
 from actors.codec import Frame
 from actors.message import Message
 
@@ -87,6 +87,11 @@ class MailboxQueue:
 
     def __len__(self) -> int:
         return len(self.normal) + (len(self.urgent) if self.urgent else 0)
+
+    def has_tells(self) -> bool:
+        """Whether a queued message expects no reply. Those of timers do not count."""
+        calls = (frame[1] for frame in chain(self.normal, self.urgent or ()))
+        return any(not isinstance(call, TickCall) and not read_call(call)[0] for call in calls)
 
     def offer(self, frame: Frame, message: Message, urgent: bool) -> Frame | Policy | None:
         """Enqueue ``frame``. Returns None, or the frame that the overflow policy dropped.
@@ -246,6 +251,9 @@ class KeyedQueue(deque[Frame]):
 
     def __bool__(self) -> bool:
         return bool(self._frames)
+
+    def __iter__(self) -> Iterator[Frame]:
+        return iter(self._frames.values())
 
     def popleft(self) -> Frame:
         return self._frames.popitem(last=False)[1]

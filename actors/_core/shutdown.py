@@ -88,7 +88,7 @@ class Shutdown:
     async def _drain_actors(self, seconds: float) -> None:
         if self._handover is not None:
             self._handover.begin_drain()
-        draining = self._draining = self._system.create_task(drain(self._root, seconds, self._has_remote_work), "drain")
+        draining = self._draining = self._system.create_task(self._wait_for_work(seconds), "drain")
         try:
             await asyncio.wait([draining])
         finally:
@@ -97,6 +97,13 @@ class Shutdown:
             log.warning(
                 "the system stops before its actors have finished", system=self._system.name, setting="drain_seconds"
             )
+
+    async def _wait_for_work(self, seconds: float) -> bool:
+        """Returns False on timeout."""
+        deadline = self._system.clock.monotonic() + seconds
+        if not await drain(self._root, seconds, self._has_remote_work):
+            return False
+        return self._handover is None or not self._remoting.peers or await self._handover.finish_drain(deadline)
 
     def _has_remote_work(self) -> bool:
         if self._remoting.has_queued_messages() or self._remoting.has_forwarded_asks():

@@ -4,9 +4,11 @@ The node sends no ``LEAVE`` yet, so its peers go on forwarding, and a key can an
 
 | what the key has begun | its mailbox | its new streams |
 |---|---|---|
-| streams, ``later`` replies, work of children | is handled | wait for the next holder, within their timeout |
+| streams, ``later`` replies, work of children, queued tells | is handled | wait for the next holder, if they can |
 | only a handler | is held | stay in the mailbox |
 | nothing | moves with the key | move with the key |
+
+Queued tells do not move, because nothing would report their loss if the heir stopped at the same time.
 """
 
 from __future__ import annotations
@@ -93,7 +95,9 @@ class DrainingKey:
         cell = self._cell
         if cell.pending_replies > self._is_held * cell.spec.later or any((cell.tasks or {}).values()):
             return True
-        return bool(self._actor._has_work()) or any(map(has_work, islice(walk_subtree(cell), 1, None)))
+        if self._actor._has_work() or cell.box.has_tells():
+            return True
+        return any(map(has_work, islice(walk_subtree(cell), 1, None)))
 
     def _set_held(self, is_held: bool) -> None:
         if is_held and not self._is_held:

@@ -55,8 +55,19 @@ class Handover:
         """Whether the drain has to wait for a key to move, or for a stream from the holder of a key."""
         return bool(self._draining) or self._remoting.has_open_streams()
 
+    async def finish_drain(self, deadline: float) -> bool:
+        """Announce the stop, and handle the tells that were under way. Returns False at the deadline.
+
+        A peer that stops at the same time may have handed them over, and cannot take them back.
+        """
+        self.begin()
+        await self._poll(lambda: not self._awaits_confirmations(), deadline)
+        return await self._poll(lambda: not self._has_queued_tells(), deadline)
+
     def begin(self) -> None:
-        """Announce the stop. Until the system has stopped, each key moves as soon as it has an heir."""
+        """Announce the stop, once. Until the system has stopped, each key moves as soon as it has an heir."""
+        if self._remoting.leaving:
+            return
         self._claims.postpone_stream = None
         for cell in list(self._draining):
             self._draining.pop(cell).close()
@@ -133,6 +144,10 @@ class Handover:
 
     def _holds_movable_keys(self) -> bool:
         return bool(self._select_movable(self._claims.iter_held()))
+
+    def _has_queued_tells(self) -> bool:
+        paths = self._claims.keyed_paths
+        return any(get_keyed_path(cell) in paths for cell in self._system.cells.values() if cell.box.has_tells())
 
     def _awaits_confirmations(self) -> bool:
         return any(peer.sharing.awaits_confirmation for peer in self._remoting.peers.values())

@@ -8,7 +8,7 @@ from contextlib import AsyncExitStack
 import pytest
 from structlog.testing import capture_logs
 
-from actors import Down, Mailbox, System, child
+from actors import Actor, Down, Mailbox, System, child, keep_latest
 from actors.testing import SharedMemoryStore
 from tests.actors.restarts.accounts import Book, ListEntries, Locate, Note
 from tests.actors.restarts.pairs import Systems, find, measure_stop, start_ask, start_pair
@@ -72,6 +72,57 @@ async def test_a_backlog_moves_after_the_running_handler():
         assert await measure_stop(old) < 9.0
         assert await asyncio.gather(*asks) == list(range(5))
         assert sorted(await find(new).ask(ListEntries())) == list(range(5))
+
+
+class SlowTalker(Talker):
+    async def receive(self, message):
+        await self.context.clock.sleep(0.1 if isinstance(message, Note) else 0.0)
+        return await super().receive(message)
+
+
+@pytest.mark.parametrize("mailbox", [Mailbox(), Mailbox(100, keep_latest(repr))])
+async def test_queued_tells_are_handled_although_the_heir_stops_without_a_drain(mailbox):
+    """SEMANTICS 24.10, 7.8"""
+    async with start_pair(child(SlowTalker, mailbox=mailbox), drain_seconds=30.0) as (systems, old, new):
+        for number in range(20):
+            await find(old).tell(Note(number))
+        stop = await begin(old.stop())
+        await asyncio.sleep(0.5)
+        await new.stop(drain_seconds=0.0)
+        await stop
+        assert await find(await systems.start("next")).ask(ListEntries()) == list(range(20))
+
+
+async def test_the_messages_of_a_timer_do_not_hold_a_key():
+    """SEMANTICS 24.10"""
+
+    class Ticking(SlowTalker):
+        async def start(self):
+            self.context.send_every(0.05, Note(0))
+
+    async with start_pair(Ticking, drain_seconds=30.0) as (_, old, _):
+        assert await measure_stop(old) < 2.0
+
+
+@pytest.mark.parametrize("key", ["ann", "eve"])
+@pytest.mark.parametrize("offset", [0.0, 0.005, 0.01, 0.02])
+async def test_no_tell_is_lost_if_all_systems_stop_at_once(key, offset):
+    """SEMANTICS 24.10, 7.8"""
+
+    class Relay(Actor):
+        async def receive(self, message):
+            await self.context.clock.sleep(0.001)
+            await find(self.context.system, key).tell(message)
+
+    async with start_pair(SlowTalker, drain_seconds=30.0) as (systems, old, new):
+        relay = await old.spawn(Relay)
+        for number in range(10):
+            await relay.tell(Note(number))
+        stop = asyncio.create_task(old.stop())
+        await asyncio.sleep(offset)
+        assert await measure_stop(new) < 3.0
+        await stop
+        assert sorted(await find(await systems.start("next"), key).ask(ListEntries())) == list(range(10))
 
 
 async def test_a_key_moves_between_two_later_replies_that_follow_each_other_at_once():
