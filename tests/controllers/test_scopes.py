@@ -55,6 +55,15 @@ async def test_limits_hide_objects_from_one_controller_only_also_after_its_resta
     assert limited.seen["shop/a"] == []
 
 
+async def test_a_controller_may_have_an_attribute_for_scopes_of_its_own(cluster):
+    class Tokens(define_copier(Reference("secrets", name=lambda obj: None))):
+        _scopes = ("read", "write")
+
+    await cluster.run(Tokens)
+    await cluster.settle()
+    assert Tokens.seen["shop/a"] == []
+
+
 async def test_a_namespace_for_one_kind_leaves_the_others_unlimited(cluster):
     login = Reference("secrets", name=lambda obj: "x", namespace=lambda obj: "shop")
     await cluster.apply(build("Secret", "x", "shop"))

@@ -74,7 +74,7 @@ class Controller(Reconciler):
         if namespace is not None or labels is not None:
             from orchestrator.controllers.framework.scopes import Scopes  # No built-in controller needs it.
 
-            cls._scopes = (cls._scopes or Scopes()).override(cls.__name__, namespace, labels)
+            cls._cache_scopes = (cls._cache_scopes or Scopes()).override(cls.__name__, namespace, labels)
         if kind is not None:
             cls.kind = parse_kind(kind) if isinstance(kind, str) else kind
 

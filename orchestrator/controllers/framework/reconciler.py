@@ -86,7 +86,7 @@ class Reconciler(Actor):
     """Minimum time between two reconciles of one key: changes in between are handled by the later one together."""
     _burst: ClassVar[int] = 0
     """How often in a row a key is exempt from ``pace_seconds``, unless the controller is under load."""
-    _scopes: ClassVar[Scopes | None] = None
+    _cache_scopes: ClassVar[Scopes | None] = None
     status_interval_seconds: ClassVar[float] = 0.0
     """Minimum time between two status updates of one key under load, for a controller that uses ``status_pacer``."""
 
@@ -212,7 +212,7 @@ class Reconciler(Actor):
         reads, self_ref = self.reads(), self.context.ref
         watches = list_results(self.watches(), WatchedKind, f"{type(self).__name__}.watches", "a WatchedKind")
         needed = [*reads.items(), *((watched.kind, watched.indexes) for watched in watches)]
-        if self._scopes is not None and (scopes := self._scopes.resolve(type(self).__name__, dict(needed))):
+        if self._cache_scopes is not None and (scopes := self._cache_scopes.resolve(type(self).__name__, dict(needed))):
             self.informers = self.informers.limit(scopes)
             self._freshness = FreshnessTracker(self.informers, self.kind, self.caches)
         for kind, indexes in needed:
