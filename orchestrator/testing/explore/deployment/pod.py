@@ -90,8 +90,9 @@ class OperatorPod:
         """Raises ``ExploreError``."""
         try:
             await self.write_volumes()
+            obj = {"metadata": {}, "spec": self._spec}
             return await self._builder.build_container_config(
-                self._pod, {"spec": self._spec}, self._stand_in.container, attempt=0, image_id="", sandbox=self._sandbox
+                self._pod, obj, self._stand_in.container, attempt=0, image_id="", sandbox=self._sandbox
             )
         except RuntimeFailure as failure:
             raise ExploreError(
