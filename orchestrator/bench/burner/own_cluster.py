@@ -12,7 +12,12 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.bench.burner.api import ClusterApi, find_target
-from orchestrator.bench.burner.processes import stop_process_group, wait_until_idle
+from orchestrator.bench.burner.processes import (
+    read_process_tree,
+    stop_process_group,
+    wait_until_exited,
+    wait_until_idle,
+)
 from orchestrator.bench.burner.readiness import list_stages
 from orchestrator.bench.burner.results import ClusterFacts, OperatorRequests
 from orchestrator.bench.child_process import ChildProcess
@@ -88,7 +93,9 @@ async def start_own_cluster(options: ClusterOptions, directory: Path) -> AsyncIt
         facts = ClusterFacts("", is_temporary=True, config=options.config, **reply)
         yield OwnCluster(process, directory / "kubeconfig", facts)
     finally:
+        pids = read_process_tree(process.pid)
         await stop_process_group(process)
+        await wait_until_exited(pids)  # The workers end later than the cluster's process, and use ``directory``.
 
 
 async def _exchange_lines(process: ChildProcess, request: dict[str, Any]) -> dict[str, Any]:

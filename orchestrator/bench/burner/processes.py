@@ -6,7 +6,7 @@ import asyncio
 import os
 import signal
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -62,6 +62,14 @@ async def wait_until_idle(pid: int) -> None:
         idle_polls = 0 if any(fields[0] in b"RD" for fields in read_process_tree(pid).values()) else idle_polls + 1
         if idle_polls == IDLE_POLLS:
             return
+
+
+async def wait_until_exited(pids: Collection[int]) -> None:
+    """Wait for processes that are not children of this one, for at most ``STOP_SECONDS``."""
+    for _ in range(round(STOP_SECONDS / IDLE_POLL_SECONDS)):
+        if not any(fields and fields[0] != b"Z" for fields in map(read_status_fields, pids)):
+            return
+        await asyncio.sleep(IDLE_POLL_SECONDS)
 
 
 async def stop_process_group(process: asyncio.subprocess.Process | ChildProcess) -> None:
