@@ -16,5 +16,6 @@ Reading order:
   selectors), ``jsonpath``, ``conditions`` (lists of status conditions), ``architectures``.
 - Indexes: ``label_indexes`` (from a selector to objects, and from labels to selectors).
 - Templates in Go's language: ``gotemplate/``.
-- Changes: ``shapes`` (type information), ``patch/`` (three patch formats), ``managed_fields/`` (server-side apply).
+- Changes: ``shapes`` (type information), ``patch/`` (three patch formats), ``managed_fields/`` (server-side apply),
+  ``three_way`` (merges two edits).
 """

@@ -9,6 +9,7 @@ from __future__ import annotations
 from urllib.parse import unquote
 
 import msgspec
+import orjson
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
@@ -31,7 +32,10 @@ REQUEST_SECONDS = 60.0
 
 
 async def serve_history(exchange: Exchange) -> web.Response:
-    """The versions of the object at ``path``, oldest first. ``status=false`` omits changes of the status alone."""
+    """The versions of the object at ``path``, oldest first. ``status=false`` omits changes of the status alone.
+
+    With ``encoded=true`` each object is a string of JSON, in which JavaScript does not round large integers.
+    """
     request, identity = exchange.request, exchange.user
     target = parse_object_path(request)
     audit_as_read(target)
@@ -41,6 +45,8 @@ async def serve_history(exchange: Exchange) -> web.Response:
     if history.status is not None:
         raise errors.from_status(history.status)
     versions = [encode_version(version) for version in history.versions]
+    if parse_boolean(request.query.get("encoded") or "false"):
+        versions = [version | {"object": orjson.dumps(version["object"]).decode()} for version in versions]
     page = {"exists": history.exists, "versions": versions, "next": history.next}
     return json_response(page | {"withheld": history.withheld} if history.withheld else page)
 

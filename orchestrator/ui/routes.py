@@ -15,6 +15,7 @@ from orchestrator.apiserver.authentication.authenticator import get_certificate_
 from orchestrator.apiserver.frontend_messages import CloseSession, MakeLink, OpenSession
 from orchestrator.apiserver.http.identity import read_credential
 from orchestrator.apiserver.http.limits.bodies import read_body
+from orchestrator.apiserver.http.limits.turns import TurnQueue
 from orchestrator.apiserver.http.routing import ANY_METHOD, READ_METHODS, Access, Exchange, Route
 from orchestrator.http.limits.web_server import log_refused_login
 from orchestrator.ui.history import HISTORY, TIMELINE, parse_object_path, serve_history, serve_timeline
@@ -37,7 +38,13 @@ PROBLEMS_PATH = "/podium/v1/problems"
 """GET: everything that needs attention, in the cluster or in a ``namespace``."""
 MAP_PATH = "/podium/v1/map"
 """GET: the objects of a ``namespace`` and the links between them."""
+MANIFESTS_PATH = "/podium/v1/manifests/{operation}"
+"""POST: convert between the text of the editor and JSON."""
 MAX_CODE_BYTES = 1024
+MAX_CONVERSION_BYTES = 12 * 1024 * 1024
+"""A conversion receives a text and two versions of its object, each escaped as a JSON string."""
+MAX_WAITING_CONVERSIONS = 16
+"""A user's conversions run one at a time, so that they leave worker threads for other requests."""
 REQUEST_SECONDS = 10.0
 
 
@@ -46,6 +53,7 @@ def list_ui_routes(replay: ReplayScheduling | None = None, *, cluster_name: str 
 
     The authenticated routes need no RBAC permission of their own: each read uses the caller's permissions.
     """
+    conversions = TurnQueue(1, MAX_WAITING_CONVERSIONS)
     return [
         Route(("POST",), SESSION_PATH, partial(_open_session, cluster_name), Access.PUBLIC),
         Route(READ_METHODS, ROOT + "/{path...}", serve_page, Access.PUBLIC),
@@ -56,6 +64,7 @@ def list_ui_routes(replay: ReplayScheduling | None = None, *, cluster_name: str 
         Route(ANY_METHOD, WHY_PATH, serve_why, Access.AUTHENTICATED),
         Route(("GET",), PROBLEMS_PATH, serve_problems, Access.AUTHENTICATED),
         Route(("GET",), MAP_PATH, serve_map, Access.AUTHENTICATED),
+        Route(("POST",), MANIFESTS_PATH, partial(_serve_conversion, conversions), Access.AUTHENTICATED),
         Route(ANY_METHOD, CHAIN_PATH, partial(serve_chain, replay), Access.AUTHENTICATED),
     ]
 
@@ -164,6 +173,20 @@ async def serve_map(exchange: Exchange) -> web.Response:
     search = build_map(namespace, list_route_kinds(await server.definitions.refresh_catalog()))
     now, read_log = server.actor.context.clock.time(), partial(read_log_tail, server.actor, server.api, exchange.user)
     return json_response(await perform_search(server.api, exchange.user, search, server.offloader, now, read_log))
+
+
+async def _serve_conversion(turns: TurnQueue, exchange: Exchange) -> web.Response:
+    from orchestrator.ui.manifests import convert
+
+    if "system:unauthenticated" in exchange.user.groups:
+        raise errors.unauthorized()
+    await turns.acquire(exchange.user.user)
+    try:
+        body = await read_body(exchange.request, MAX_CONVERSION_BYTES)
+        operation = exchange.request.path.rpartition("/")[2]
+        return json_response(await exchange.server.offloader.run_in_thread(convert, operation, body))
+    finally:
+        turns.release(exchange.user.user)
 
 
 async def serve_chain(replay: ReplayScheduling | None, exchange: Exchange) -> web.Response:

@@ -24,8 +24,17 @@ class Position(NamedTuple):
 
 def locate_field(text: str, path: FieldPath) -> Position:
     """The position of ``path``, which begins with the index of a document, or of the closest parent that exists."""
-    documents = list(_iter_document_nodes(text))
-    node, position = yaml.SequenceNode("", documents), Position(1)
+    return locate_fields(text, [path])[0]
+
+
+def locate_fields(text: str, paths: list[FieldPath]) -> list[Position]:
+    """Like ``locate_field`` for each path, but the text is parsed only once."""
+    root = yaml.SequenceNode("", list(_iter_document_nodes(text)))
+    return [_follow_path(root, path) for path in paths]
+
+
+def _follow_path(node: Any, path: FieldPath) -> Position:
+    position = Position(1)
     for step in path:
         entry = _find_entry(node, step)
         if entry is None:

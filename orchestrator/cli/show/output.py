@@ -101,23 +101,6 @@ def format_json(document: Any) -> str:
 
 def format_yaml(document: Any) -> str:
     """YAML in kubectl's style: keys in alphabetical order, multi-line strings as block scalars."""
-    import yaml
+    from orchestrator.api.codec import yamlwriter
 
-    from orchestrator.api.codec.yamlwriter import KubernetesDumper
-
-    class Dumper(KubernetesDumper):
-        def ignore_aliases(self, _: Any) -> bool:
-            return True
-
-    def represent_string(dumper: Any, value: str) -> Any:
-        # YAML escapes all control characters by itself, except U+0085 outside of double quotes.
-        block = "\n" in value and not any(line.endswith((" ", "\t")) for line in value.split("\n"))
-        return dumper.represent_scalar(
-            "tag:yaml.org,2002:str", value, style='"' if "\x85" in value else "|" if block else None
-        )
-
-    Dumper.add_representer(str, represent_string)
-    dumped: str = yaml.dump(
-        document, Dumper=Dumper, sort_keys=True, default_flow_style=False, allow_unicode=True, width=10**6
-    )
-    return dumped
+    return yamlwriter.format_yaml(document)

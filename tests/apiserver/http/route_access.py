@@ -46,6 +46,7 @@ RULES = {
     "/podium/v1/chain": Rule(ADMINS, "secrets", f"/podium/v1/chain?path={SECRET}", refusal="'steps': []"),
     "/podium/v1/problems": Rule(ADMINS, refusal="which you may not list"),
     "/podium/v1/map": Rule(ADMINS, refusal="which you may not list"),
+    "/podium/v1/manifests/{operation}": Rule(AUTHENTICATED, path="/podium/v1/manifests/split", method="POST"),
     "/podium/v1/at/{moment}/{path...}": Rule(ADMINS, "secrets", f"/podium/v1/at/REVISION{SECRET}"),
     **{f"{POD}/{name}": Rule(ADMINS, "pods") for name in ("log", "exec", "attach", "portforward", "proxy/{path...}")},
     "/api/v1/namespaces/{namespace}/services/{name}/proxy/{path...}": Rule(ADMINS, "services"),
