@@ -1,11 +1,14 @@
 /** The frame of the page: navigation, namespace, connection and user. */
 
-import { useEffect, useState } from "preact/hooks";
+import { useEffect } from "preact/hooks";
 import { forgetAccess, useCanCreate } from "./api/access";
 import { closeFeeds, useConnectionLost, useFeed } from "./api/feed";
-import { type Session, currentSession, logout, onSession } from "./api/http";
+import { type Session, logout, session, sessionProblem } from "./api/http";
 import { CLAIMS, CONFIGMAPS, INGRESSES, type Kind, NAMESPACES, PODS, SECRETS, SERVICES, forgetKinds, pathOf } from "./api/kinds";
-import { Link } from "./parts/common";
+import { useStore } from "./api/store";
+import { listRunningDrains, useDrains } from "./model/drain";
+import { Action, Link, Problem } from "./parts/common";
+import { Drains } from "./parts/drain";
 import { go, screen, usePlace, withQuery } from "./router";
 import { Actors } from "./screens/actors";
 import { Browse } from "./screens/browse";
@@ -64,19 +67,15 @@ function findMenuTitle(parts: string[]): string | undefined {
   return MENU.find(([, path]) => (path.length ? path.every((part, index) => part === parts[index]) : !parts.length))?.[0];
 }
 
-export function App({ problem }: { problem: string }) {
-  const [session, change] = useState(currentSession());
-  useEffect(
-    () =>
-      onSession(() => {
-        closeFeeds();
-        forgetAccess();
-        forgetKinds();
-        change(currentSession());
-      }),
-    [],
-  );
-  return session ? <Frame key={session.token} session={session} /> : <Login problem={problem} />;
+session.listen(() => {
+  closeFeeds();
+  forgetAccess();
+  forgetKinds();
+});
+
+export function App() {
+  const current = useStore(session);
+  return current ? <Frame key={current.token} session={current} /> : <Login />;
 }
 
 function Frame({ session: { user, cluster } }: { session: Session }) {
@@ -85,6 +84,7 @@ function Frame({ session: { user, cluster } }: { session: Session }) {
   const menuTitle = findMenuTitle(parts);
   const clusterName = cluster || location.host;
   const canCreate = useCanCreate(query.get("ns") || "default");
+  const isDraining = listRunningDrains(useDrains()).length > 0;
   const title = [parts[0] === "object" ? parts.at(-1) : menuTitle, clusterName, "Podium"].filter(Boolean).join(" · ");
   useEffect(() => {
     document.title = title;
@@ -108,11 +108,13 @@ function Frame({ session: { user, cluster } }: { session: Session }) {
         <span class="user" title={`Logged in as ${user}`}>
           {user}
         </span>
-        <button type="button" onClick={() => logout().catch(() => {})}>
+        <Action run={logout} confirm={isDraining ? "Log out, and stop the running drain?" : undefined}>
           Log out
-        </button>
+        </Action>
       </header>
       <Lost />
+      <Problem text={useStore(sessionProblem)} />
+      <Drains />
       {parts[0] !== "object" && !query.get("ns") && <NamespaceHint />}
       <div class="body">
         <nav class="menu" aria-label="Screens">

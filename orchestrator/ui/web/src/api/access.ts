@@ -1,8 +1,8 @@
 /** What the user may do: controls for anything else are not offered. */
 
-import { useEffect, useState } from "preact/hooks";
-import { request } from "./http";
+import { isTransient, request } from "./http";
 import type { Kind } from "./kinds";
+import { useLoad } from "./poll";
 
 const KEPT_MS = 60_000;
 const answers = new Map<string, { until: number; allowed: Promise<boolean> }>();
@@ -18,8 +18,9 @@ export function can(verb: string, kind: Kind, namespace = "", name = "", subreso
     repeatable: true,
   }).then(
     (review) => review.status.allowed,
-    () => {
+    (problem: unknown) => {
       answers.delete(key);
+      if (isTransient(problem)) throw problem;
       return false;
     },
   );
@@ -33,13 +34,8 @@ export function forgetAccess(): void {
 
 /** Undefined until the server has answered. */
 export function useAccess(verb: string, kind: Kind, namespace = "", name = "", subresource = ""): boolean | undefined {
-  const [allowed, setAllowed] = useState<boolean>();
-  useEffect(() => {
-    let current = true;
-    void can(verb, kind, namespace, name, subresource).then((answer) => current && setAllowed(answer));
-    return () => void (current = false);
-  }, [verb, kind.group, kind.resource, namespace, name, subresource]);
-  return allowed;
+  const key = [verb, kind.group, kind.resource, namespace, name, subresource].join("/");
+  return useLoad(key, () => can(verb, kind, namespace, name, subresource)).value;
 }
 
 /** False until the server has answered. */
@@ -62,14 +58,8 @@ function allowsCreation({ incomplete, resourceRules }: Rules): boolean {
 
 /** Whether the user may create objects of any kind in a namespace. False until the server has answered. */
 export function useCanCreate(namespace: string): boolean {
-  const [allowed, setAllowed] = useState(false);
-  useEffect(() => {
-    let current = true;
-    const body = { apiVersion: "authorization.k8s.io/v1", kind: "SelfSubjectRulesReview", spec: { namespace } };
-    void request<{ status: Rules }>("/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", { method: "POST", body, repeatable: true })
-      .then(({ status }) => allowsCreation(status), () => true)
-      .then((answer) => current && setAllowed(answer));
-    return () => void (current = false);
-  }, [namespace]);
-  return allowed;
+  const body = { apiVersion: "authorization.k8s.io/v1", kind: "SelfSubjectRulesReview", spec: { namespace } };
+  const review = () => request<{ status: Rules }>("/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", { method: "POST", body, repeatable: true });
+  const { value, error } = useLoad(namespace, review);
+  return value ? allowsCreation(value.status) : Boolean(error);
 }

@@ -1,9 +1,10 @@
 /** The objects at one path of the API, kept current by a watch. */
 
-import { useEffect, useReducer } from "preact/hooks";
+import { useEffect, useLayoutEffect, useReducer } from "preact/hooks";
 import { buildNameQuery } from "../model/selectors";
-import { ApiError, request } from "./http";
+import { ApiError, isUnreachable, onRecovery, request } from "./http";
 import { openSocket } from "./socket";
+import { useStore } from "./store";
 import type { ListOf, Obj } from "./types";
 
 const PAGE = 500;
@@ -62,7 +63,7 @@ export class Feed {
 
   /** Whether there is nothing to show yet. */
   get waiting(): boolean {
-    return this.state === "loading" && !this.begun;
+    return this.state !== "refused" && !this.begun;
   }
 
   /** Whether `items` has every object that the server has. */
@@ -79,6 +80,14 @@ export class Feed {
     };
   }
 
+  /** Shorten the pause before the next attempt. */
+  retryNow(): void {
+    if (this.state !== "lost" || !this.timer) return;
+    clearTimeout(this.timer);
+    this.retry = FIRST_RETRY_MS;
+    void this.list();
+  }
+
   close(): void {
     this.closed = true;
     clearTimeout(this.timer);
@@ -88,6 +97,7 @@ export class Feed {
   }
 
   private async list(): Promise<void> {
+    this.timer = 0;
     const found = new Map<string, Obj>();
     let next = "";
     try {
@@ -97,7 +107,7 @@ export class Feed {
         next = page.metadata.continue ?? "";
         this.revision = page.metadata.resourceVersion ?? "";
         this.remaining = page.metadata.remainingItemCount ?? 0;
-        if (this.state === "loading" && !this.begun) this.replace(found); // the first page appears at once
+        if (!this.begun) this.replace(found); // the first page appears at once
       } while (next && found.size < MAX_OBJECTS && !this.closed);
     } catch (problem) {
       if (this.closed) return;
@@ -189,6 +199,8 @@ function keyOf(item: Obj): string {
 const feeds = new Map<string, Feed>();
 const watchers = new Set<() => void>();
 
+onRecovery(() => feeds.forEach((feed) => feed.retryNow()));
+
 export function feedOf(path: string, query = ""): Feed {
   const key = path + query;
   let found = feeds.get(key);
@@ -205,7 +217,7 @@ export function closeFeeds(): void {
 export function useFeed(path: string, query = ""): Feed | null {
   const [, redraw] = useReducer((count: number) => count + 1, 0);
   const feed = path ? feedOf(path, query) : null;
-  useEffect(() => feed?.listen(() => redraw(null)), [feed]);
+  useLayoutEffect(() => feed?.listen(() => redraw(null)), [feed]);
   return feed;
 }
 
@@ -215,7 +227,7 @@ function splitObjectPath(path: string): [string, string] {
   return [path && path.slice(0, at), buildNameQuery(decodeURIComponent(path.slice(at + 1)))];
 }
 
-/** Whether a watch is waiting for the server. */
+/** Whether a request or a watch is waiting for the server. */
 export function useConnectionLost(): boolean {
   const [, redraw] = useReducer((count: number) => count + 1, 0);
   useEffect(() => {
@@ -223,12 +235,12 @@ export function useConnectionLost(): boolean {
     watchers.add(listener);
     return () => void watchers.delete(listener);
   }, []);
-  return [...feeds.values()].some((feed) => feed.state === "lost");
+  return useStore(isUnreachable) || [...feeds.values()].some((feed) => feed.state === "lost");
 }
 
 /** One live object. `undefined` while it loads, null once it is gone. */
 export function useObject(path: string): { object: Obj | null | undefined; feed: Feed | null } {
   const feed = useFeed(...splitObjectPath(path));
-  const object = feed?.items[0] ?? (feed?.state === "loading" ? undefined : null);
+  const object = feed?.items[0] ?? (feed?.waiting ? undefined : null);
   return { object, feed };
 }

@@ -1,5 +1,7 @@
 /** Requests to the API server, with the token of the session. */
 
+import { Store } from "./store";
+
 export interface Session {
   token: string;
   user: string;
@@ -12,9 +14,12 @@ export interface Session {
 const KEY = "podium.session";
 /** A secret of this tab, with which it may repeat a login whose answer was lost. */
 const TAB = "podium.tab";
-const listeners = new Set<() => void>();
 
-let session: Session | null = stored();
+export const session = new Store(stored());
+/** What went wrong with the last login or logout. */
+export const sessionProblem = new Store("");
+/** Whether the latest request got no response. */
+export const isUnreachable = new Store(false);
 
 function stored(): Session | null {
   const text = localStorage.getItem(KEY);
@@ -27,28 +32,20 @@ function stored(): Session | null {
   }
 }
 
-export function currentSession(): Session | null {
-  return session;
-}
-
-export function setSession(next: Session | null): void {
-  session = next;
+function setSession(next: Session | null, problem = ""): void {
   if (next) localStorage.setItem(KEY, JSON.stringify(next));
   else localStorage.removeItem(KEY);
-  for (const listener of listeners) listener();
-}
-
-export function onSession(listener: () => void): () => void {
-  listeners.add(listener);
-  return () => listeners.delete(listener);
+  sessionProblem.set(problem);
+  session.set(next);
 }
 
 // Another tab has logged in or out.
-addEventListener("storage", (event) => {
-  if (event.key !== KEY) return;
-  session = stored();
-  for (const listener of listeners) listener();
-});
+addEventListener("storage", (event) => event.key === KEY && session.set(stored()));
+
+/** Call `listener` whenever the server answers again after an outage. */
+export function onRecovery(listener: () => void): () => void {
+  return isUnreachable.listen(() => isUnreachable.value || listener());
+}
 
 /** An error response, in the server's own words. `code` 0: there was no response. */
 export class ApiError extends Error {
@@ -59,6 +56,11 @@ export class ApiError extends Error {
   ) {
     super(message);
   }
+}
+
+/** Whether the same request may succeed later. */
+export function isTransient(problem: unknown): boolean {
+  return problem instanceof ApiError && (problem.code === 0 || problem.code === 429 || problem.code >= 500);
 }
 
 export interface Call {
@@ -83,6 +85,8 @@ export const TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io";
 /** Browsers abort requests when an address of the machine changes, and pods that start on it change it. */
 const ATTEMPTS = 6;
 const RETRY_MS = 200;
+/** How often the page asks whether an unreachable server is back. */
+const PROBE_MS = 1000;
 
 async function fetched(path: string, init: RequestInit, repeatable: boolean): Promise<Response> {
   for (let attempt = 1; ; attempt += 1) {
@@ -95,9 +99,21 @@ async function fetched(path: string, init: RequestInit, repeatable: boolean): Pr
   }
 }
 
+function reportOutage(): ApiError {
+  isUnreachable.set(true);
+  return new ApiError(0, "The server does not answer.");
+}
+
+/** Resolves if the server answers. */
+export function probeServer(): Promise<unknown> {
+  return request("/version", { repeatable: false });
+}
+
+setInterval(() => isUnreachable.value && !document.hidden && probeServer().catch(() => {}), PROBE_MS);
+
 async function send(path: string, call: Call): Promise<Response> {
   const headers: Record<string, string> = { Accept: call.accept ?? "application/json" };
-  const token = call.token ?? session?.token;
+  const token = call.token ?? session.value?.token;
   if (token) headers["Authorization"] = `Bearer ${token}`;
   const method = call.method ?? "GET";
   let body: string | undefined;
@@ -110,11 +126,12 @@ async function send(path: string, call: Call): Promise<Response> {
     response = await fetched(path, { method, headers, body, signal: call.signal }, call.repeatable ?? method === "GET");
   } catch (problem) {
     if (call.signal?.aborted) throw problem;
-    throw new ApiError(0, "The server does not answer.");
+    throw reportOutage();
   }
+  isUnreachable.set(false);
   if (response.ok) return response;
-  const text = await response.text();
-  if (response.status === 401 && session) setSession(null);
+  const text = await response.text().catch(() => "");
+  if (response.status === 401 && token && token === session.value?.token) setSession(null, "Your session has ended.");
   let message = text.trim() || response.statusText;
   let reason = "";
   try {
@@ -128,18 +145,20 @@ async function send(path: string, call: Call): Promise<Response> {
 }
 
 export async function request<T>(path: string, call: Call = {}): Promise<T> {
-  return (await (await send(path, call)).json()) as T;
+  return JSON.parse(await requestText(path, call)) as T;
 }
 
 export async function requestText(path: string, call: Call = {}): Promise<string> {
-  return (await send(path, call)).text();
+  return (await send(path, call)).text().catch((problem: unknown) => {
+    throw call.signal?.aborted ? problem : reportOutage();
+  });
 }
 
 /** Exchange the code of a link that `podium ui` has made. */
 export async function login(code: string): Promise<void> {
   const tab = sessionStorage.getItem(TAB) ?? crypto.randomUUID();
   sessionStorage.setItem(TAB, tab);
-  setSession(await request<Session>("/ui/session", { method: "POST", body: { code, tab }, repeatable: true }));
+  setSession(await request<Session>("/ui/session", { method: "POST", body: { code, tab }, token: "", repeatable: true }));
 }
 
 /** Log in with a bearer token, such as that of a ServiceAccount. The page keeps only the session, not the token. */
@@ -150,9 +169,11 @@ export async function loginWithToken(token: string): Promise<void> {
 
 /** End the session at the server, so that no copy of its token works any longer. */
 export async function logout(): Promise<void> {
-  try {
-    await request("/podium/v1/logout", { method: "POST", repeatable: true });
-  } finally {
-    setSession(null);
-  }
+  const expires = new Date(1000 * (session.value?.expires ?? 0)).toLocaleString();
+  const problem = await request("/podium/v1/logout", { method: "POST", repeatable: true }).then(
+    () => "",
+    ({ code, message }: ApiError) =>
+      code === 401 ? "" : `This browser has forgotten the session, but the server has not ended it, so a copy of its token works until ${expires}. ${message}`,
+  );
+  setSession(null, problem);
 }

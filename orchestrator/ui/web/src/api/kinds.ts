@@ -1,7 +1,7 @@
 /** The resources that the server serves. */
 
-import { useEffect, useState } from "preact/hooks";
-import { request } from "./http";
+import { type ApiError, request } from "./http";
+import { useLoad } from "./poll";
 
 export interface Kind {
   group: string;
@@ -71,23 +71,16 @@ export function loadKinds(): Promise<Kind[]> {
 }
 
 export function useKinds(): Kind[] | null {
-  const [kinds, setKinds] = useState(discovered);
-  useEffect(() => void loadKinds().then(setKinds, () => setKinds(discovered ?? [])), []);
-  return kinds;
+  return useLoad("kinds", loadKinds).value ?? discovered;
 }
 
 /** The known kinds at once. They are discovered again for each `screen`, because a definition can be newer than the page. */
-export function useFreshKinds(screen: string): { kinds: Kind[] | null; isFresh: boolean } {
-  const [latest, setLatest] = useState<{ kinds: Kind[] | null; screen?: string }>({ kinds: discovered });
-  useEffect(() => {
-    let isCurrent = true;
+export function useFreshKinds(screen: string): { kinds: Kind[] | null; isFresh: boolean; error?: ApiError } {
+  const { value, error } = useLoad(screen, () => {
     known = null;
-    void loadKinds()
-      .catch(() => discovered ?? [])
-      .then((kinds) => isCurrent && setLatest({ kinds, screen }));
-    return () => void (isCurrent = false);
-  }, [screen]);
-  return { kinds: latest.kinds, isFresh: latest.screen === screen };
+    return loadKinds();
+  });
+  return { kinds: value ?? discovered, isFresh: Boolean(value), error };
 }
 
 export function forgetKinds(): void {

@@ -1,7 +1,8 @@
 /** Podium's answer to "why is it so?", from the same engine as `podium why`. */
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useRef } from "preact/hooks";
 import { request } from "./http";
+import { type Loaded, useLoad } from "./poll";
 
 const REFRESH_MS = 5000;
 
@@ -48,35 +49,18 @@ export interface Survey {
 /**
  * The explanation of the object at `path`; asked again when `version` changes.
  *
- * Its `sentence` is empty where nothing is wrong. Undefined where there is no answer.
+ * Its `sentence` is empty where nothing is wrong.
  *
  * Only the first request may try a connection to a pod. While later requests find no cause, the result of
  * that attempt stands, until the object itself changes.
  */
-export function useWhy(path: string, version = ""): Why | undefined {
-  const [found, setFound] = useState<Why>();
-  const firstAnswer = useRef<{ key: string; answer: Why } | null>(null);
-  useEffect(() => {
-    const key = `${path} ${version}`;
-    let current = true;
-    let timer: number | undefined;
-    // The cause of a problem can change while the object does not, as during the pull of an image.
-    const ask = () =>
-      request<Why>(`/podium/v1/why?facts=true&connect=${!firstAnswer.current}&path=${encodeURIComponent(path)}`).then(
-        (answer) => {
-          if (!current) return;
-          const first = (firstAnswer.current ??= { key, answer });
-          setFound(!answer.sentence && first.key === key && first.answer.connected ? first.answer : answer);
-          askLater();
-        },
-        () => current && setFound(undefined),
-      );
-    const askLater = (): void => void (timer = window.setTimeout(() => (document.hidden ? askLater() : ask()), REFRESH_MS));
-    if (path) void ask();
-    return () => {
-      current = false;
-      clearTimeout(timer);
-    };
-  }, [path, version]);
-  return found;
+export function useWhy(path: string, version = ""): Loaded<Why> {
+  const firstAnswer = useRef<{ version: string; answer: Why } | null>(null);
+  const ask = async () => {
+    const answer = await request<Why>(`/podium/v1/why?facts=true&connect=${!firstAnswer.current}&path=${encodeURIComponent(path)}`);
+    const first = (firstAnswer.current ??= { version, answer });
+    return !answer.sentence && first.version === version && first.answer.connected ? first.answer : answer;
+  };
+  // The cause of a problem can change while the object does not, as during the pull of an image.
+  return useLoad(path, ask, { version, intervalMs: REFRESH_MS });
 }

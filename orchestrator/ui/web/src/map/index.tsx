@@ -4,7 +4,7 @@ import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { PODS } from "../api/kinds";
 import { usePolled } from "../api/poll";
 import { plural } from "../model/text";
-import { Badge, Link, Loading, Problem } from "../parts/common";
+import { Badge, Link, Loading } from "../parts/common";
 import { Remedies } from "../parts/remedies";
 import { Search } from "../parts/search";
 import { addressOfPath, go, objectAddress, usePlace, withQuery } from "../router";
@@ -39,7 +39,7 @@ export default function NamespaceMap({ namespace }: { namespace: string }) {
         </span>
         <Search label="Search the map" />
       </header>
-      {error ? <Problem text={error.message} /> : !graph && <Loading />}
+      {!graph && <Loading error={error} />}
       {graph?.unchecked.map((gap) => (
         <p key={gap} class="refusal">
           The map may lack {gap}.

@@ -1,14 +1,19 @@
 /** What the buttons do: the requests that kubectl sends for the same command. */
 
 import { ApiError, JSON_PATCH, MERGE, STRATEGIC, request } from "../api/http";
-import { JOBS, type Kind, NODES, PODS, REPLICASETS, REVISIONS, pathOf } from "../api/kinds";
-import type { ListOf, Obj } from "../api/types";
+import { CRONJOBS, JOBS, type Kind, NODES, REPLICASETS, REVISIONS, pathOf } from "../api/kinds";
+import type { Obj } from "../api/types";
 
 const MANAGER = "fieldManager=podium-ui";
 const RESTARTED = "kubectl.kubernetes.io/restartedAt";
 const REVISION = "deployment.kubernetes.io/revision";
 const CAUSE = "kubernetes.io/change-cause";
-const EVICTION_RETRY_MS = 1000;
+/** The annotations of a Deployment that a rollback does not take from the ReplicaSet. */
+const KEPT_ANNOTATIONS = [
+  "kubectl.kubernetes.io/last-applied-configuration",
+  "deprecated.deployment.rollback.to",
+  ...["revision", "revision-history", "desired-replicas", "max-replicas"].map((name) => `deployment.kubernetes.io/${name}`),
+];
 
 /** `body` sets values and adds nothing, so that it can be sent twice. */
 function patch(path: string, body: unknown, type: string): Promise<Obj> {
@@ -19,14 +24,32 @@ export function scale(kind: Kind, item: Obj, replicas: number): Promise<Obj> {
   return patch(`${pathOf(kind, item.metadata.namespace, item.metadata.name)}/scale`, { spec: { replicas } }, MERGE);
 }
 
+let lastStep: Promise<unknown> = Promise.resolve();
+
+/** Add `step` to the stored number of replicas. Each step waits for the one before, so that all of them count. */
+export function scaleBy(kind: Kind, item: Obj, step: number): Promise<unknown> {
+  const run = async () => {
+    const stored = await request<Obj>(pathOf(kind, item.metadata.namespace, item.metadata.name));
+    return scale(kind, item, Math.max(0, stored.spec.replicas + step));
+  };
+  return (lastStep = lastStep.then(run, run));
+}
+
 export function restart(kind: Kind, item: Obj): Promise<Obj> {
-  const annotations = { [RESTARTED]: new Date().toISOString().replace(/\.\d+Z$/, "Z") };
+  const now = new Date().toISOString();
+  // The same value would restart nothing.
+  const isSameSecond = item.spec.template.metadata?.annotations?.[RESTARTED]?.startsWith(now.slice(0, 19));
+  const annotations = { [RESTARTED]: isSameSecond ? now : `${now.slice(0, 19)}Z` };
   const body = { spec: { template: { metadata: { annotations } } } };
   return patch(pathOf(kind, item.metadata.namespace, item.metadata.name), body, STRATEGIC);
 }
 
 export function setPaused(kind: Kind, item: Obj, paused: boolean): Promise<Obj> {
   return patch(pathOf(kind, item.metadata.namespace, item.metadata.name), { spec: { paused: paused || null } }, MERGE);
+}
+
+export function setSuspended({ metadata }: Obj, suspend: boolean): Promise<Obj> {
+  return patch(pathOf(CRONJOBS, metadata.namespace, metadata.name), { spec: { suspend } }, MERGE);
 }
 
 /** Start a Job from the template of a CronJob, as `kubectl create job --from=cronjob/NAME` does. */
@@ -66,21 +89,38 @@ function imagesOf(template: Obj["spec"]): string[] {
   return (template?.spec?.containers ?? []).map((one: { image?: string }) => one.image ?? "");
 }
 
-/** The revisions of a workload, newest first, from the objects that it owns. */
+/** The pod template that a ReplicaSet or a ControllerRevision has kept. */
+function readTemplate(revision: Obj): Obj["spec"] {
+  const { $patch: _, ...template } = structuredClone((revision["data"] ?? revision).spec?.template ?? {});
+  delete template.metadata?.labels?.["pod-template-hash"];
+  return template;
+}
+
+/** Fails if the template is no longer the one that the user saw. */
+function rollBack(kind: Kind, item: Obj, revision: Obj): Promise<Obj> {
+  const pick = ({ metadata }: Obj, isKept: boolean) => Object.entries(metadata.annotations ?? {}).filter(([key]) => KEPT_ANNOTATIONS.includes(key) === isKept);
+  const annotations = Object.fromEntries([...pick(item, true), ...pick(revision, false)]);
+  const body = [
+    { op: "test", path: "/spec/template", value: item.spec.template },
+    { op: "replace", path: "/spec/template", value: readTemplate(revision) },
+    ...(kind.kind === "Deployment" ? [{ op: "add", path: "/metadata/annotations", value: annotations }] : []),
+  ];
+  return request<Obj>(`${pathOf(kind, item.metadata.namespace, item.metadata.name)}?${MANAGER}`, { method: "PATCH", body, type: JSON_PATCH });
+}
+
+/** The revisions of a workload, newest first, from the objects that it controls. */
 export function revisions(kind: Kind, item: Obj, owned: Obj[]): Revision[] {
-  const path = pathOf(kind, item.metadata.namespace, item.metadata.name);
-  const mine = owned.filter((one) => one.metadata.ownerReferences?.some((owner) => owner.uid === item.metadata.uid));
-  const found = mine.map((one): Revision => {
-    const shared = { created: one.metadata.creationTimestamp, cause: one.metadata.annotations?.[CAUSE] ?? "", current: false };
-    if (kind.kind === "Deployment") {
-      const template = structuredClone(one.spec.template);
-      delete template.metadata?.labels?.["pod-template-hash"];
-      const restore = () => patch(path, [{ op: "replace", path: "/spec/template", value: template }], JSON_PATCH);
-      return { ...shared, number: Number(one.metadata.annotations?.[REVISION] ?? 0), images: imagesOf(template), restore };
-    }
-    const restore = () => patch(path, one["data"], STRATEGIC);
-    return { ...shared, number: one["revision"] ?? 0, images: imagesOf(one["data"]?.spec?.template), restore };
-  });
+  const mine = owned.filter((one) => one.metadata.ownerReferences?.some((owner) => owner.controller && owner.uid === item.metadata.uid));
+  const found = mine.map(
+    (one): Revision => ({
+      number: one["revision"] ?? Number(one.metadata.annotations?.[REVISION] ?? 0),
+      created: one.metadata.creationTimestamp,
+      cause: one.metadata.annotations?.[CAUSE] ?? "",
+      images: imagesOf(readTemplate(one)),
+      current: false,
+      restore: () => rollBack(kind, item, one),
+    }),
+  );
   found.sort((a, b) => b.number - a.number);
   const newest = found[0];
   if (newest) newest.current = true;
@@ -94,52 +134,4 @@ export function revisionKind(kind: Kind): Kind {
 
 export function cordon(node: string, unschedulable: boolean): Promise<Obj> {
   return patch(pathOf(NODES, "", node), { spec: { unschedulable: unschedulable || null } }, STRATEGIC);
-}
-
-/** Cordon a node and evict its pods, except those of DaemonSets. Waits for disruption budgets and for a lost connection. */
-export async function drain(node: string, say: (text: string) => void, signal: AbortSignal): Promise<void> {
-  await cordon(node, true);
-  for (;;) {
-    try {
-      const progress = await evictAll(node, signal);
-      if (!progress) return;
-      say(progress);
-    } catch (problem) {
-      if (!(problem instanceof ApiError && problem.code === 0)) throw problem;
-      say(problem.message);
-    }
-    await new Promise((resolve) => setTimeout(resolve, EVICTION_RETRY_MS));
-    signal.throwIfAborted();
-  }
-}
-
-/** Ask every pod of the node to leave, once. What the drain waits for; "" when no pod is left. */
-async function evictAll(node: string, signal: AbortSignal): Promise<string> {
-  const fields = encodeURIComponent(`spec.nodeName=${node}`);
-  const { items } = await request<ListOf<Obj>>(`${pathOf(PODS)}?fieldSelector=${fields}`, { signal });
-  const left = (items ?? []).filter(leaves);
-  let waiting = "";
-  for (const pod of left.filter((one) => !one.metadata.deletionTimestamp)) {
-    waiting = (await evict(pod, signal)) || waiting;
-  }
-  return waiting || (left.length ? `waiting for ${left.length} ${left.length === 1 ? "pod" : "pods"} to end` : "");
-}
-
-function leaves(pod: Obj): boolean {
-  const mirror = pod.metadata.annotations?.["kubernetes.io/config.mirror"] !== undefined;
-  return !mirror && !pod.metadata.ownerReferences?.some((owner) => owner.controller && owner.kind === "DaemonSet");
-}
-
-/** "" once the eviction is accepted, else why the pod may not go yet. */
-async function evict(pod: Obj, signal: AbortSignal): Promise<string> {
-  const { name, namespace } = pod.metadata;
-  const body = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name, namespace } };
-  try {
-    await request(`${pathOf(PODS, namespace, name)}/eviction`, { method: "POST", body, signal, repeatable: true });
-    return "";
-  } catch (problem) {
-    if (problem instanceof ApiError && problem.code === 429) return `${namespace}/${name}: ${problem.message}`;
-    if (problem instanceof ApiError && problem.code === 404) return "";
-    throw problem;
-  }
 }

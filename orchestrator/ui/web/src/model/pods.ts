@@ -59,3 +59,12 @@ export function sumResource(pods: Obj[], bound: "requests" | "limits", resource:
   });
   return bound === "limits" && amounts.includes(0) ? 0 : amounts.reduce((sum, amount) => sum + amount, 0);
 }
+
+/** What is lost for good when a pod is evicted; "" if nothing is. For these pods `podium drain` asks for a flag. */
+export function describeEvictionLoss(pod: Obj): string {
+  const losses = [
+    !pod.metadata.ownerReferences?.some((owner) => owner.controller) && "no controller will replace it",
+    pod.spec.volumes?.some((volume: Fields) => volume.emptyDir) && "its emptyDir data is lost",
+  ];
+  return isActive(pod) ? losses.filter(Boolean).join(", and ") : "";
+}

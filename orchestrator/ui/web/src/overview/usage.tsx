@@ -1,7 +1,7 @@
 /** The CPU and memory charts of a pod, a workload or a node. The metrics API has no history, so the page records it. */
 
 import { useMemo } from "preact/hooks";
-import { onSession } from "../api/http";
+import { session } from "../api/http";
 import { NODE_METRICS, POD_METRICS, pathOf } from "../api/kinds";
 import { usePolled } from "../api/poll";
 import type { Obj } from "../api/types";
@@ -22,7 +22,7 @@ type Sample = Record<Resource | "time", number>;
 
 /** The samples by the UID of their object. They outlive the screen, so a chart continues when the user returns. */
 const histories = new Map<string, Sample[]>();
-onSession(() => histories.clear());
+session.listen(() => histories.clear());
 
 function recordSample(uid: string, metrics: Obj[]): Sample[] {
   const time = Date.now();

@@ -1,9 +1,9 @@
 /** How an object came to its state, drawn as a line of steps with an arc from each cause to its effect. */
 
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { request } from "../api/http";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { usePolled } from "../api/poll";
 import { addressOfPath } from "../router";
-import { Age, Bar, Link, Loading, Problem, messageOf } from "./common";
+import { Age, Bar, Link, Loading } from "./common";
 
 interface Step {
   revision: number;
@@ -36,22 +36,8 @@ const GUTTER = 44;
 const MIDDLE = 18;
 
 export function Chain({ path, version }: { path: string; version: string }) {
-  const [told, setTold] = useState<Told | null>(null);
-  const [error, setError] = useState("");
-  const asked = useRef(0);
-  useEffect(() => {
-    const ask = () => {
-      const mine = (asked.current = Date.now());
-      request<Told>(`/podium/v1/chain?path=${encodeURIComponent(path)}`).then(
-        (found) => mine === asked.current && (setTold(found), setError("")),
-        (problem: unknown) => setError(messageOf(problem)),
-      );
-    };
-    const timer = setTimeout(ask, Math.max(0, asked.current + AGAIN_MS - Date.now()));
-    return () => clearTimeout(timer);
-  }, [path, version]);
-  if (error) return <Problem text={error} />;
-  if (!told) return <Loading />;
+  const { value: told, error } = usePolled<Told>(`/podium/v1/chain?path=${encodeURIComponent(path)}`, { version, gapMs: AGAIN_MS });
+  if (!told) return <Loading error={error} />;
   if (!told.steps.length) return <p class="quiet">No change that you may read is recorded.</p>;
   return (
     <>

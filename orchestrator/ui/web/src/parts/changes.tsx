@@ -5,7 +5,9 @@ import { usePolled } from "../api/poll";
 import type { Obj } from "../api/types";
 
 const SHOWN = 3;
-const MAX_VALUE = 40;
+const MAX_VALUE = 100;
+/** The characters that a shortened value keeps before its first difference. */
+const CONTEXT = 30;
 const QUIET_FIELDS = [
   "metadata.resourceVersion",
   "metadata.managedFields",
@@ -23,14 +25,22 @@ function getMembers(value: unknown): Map<string, unknown> | undefined {
 }
 
 function formatValue(value: unknown): string {
-  const text = typeof value === "string" && value ? value : (JSON.stringify(value) ?? "none");
-  return text.length > MAX_VALUE ? `${text.slice(0, MAX_VALUE)}…` : text;
+  return typeof value === "string" && value ? value : (JSON.stringify(value) ?? "none");
+}
+
+/** Long values are shortened to the part in which they differ. */
+function formatChange(before: string, after: string): string {
+  let same = 0;
+  while (same < before.length && before[same] === after[same]) same += 1;
+  const start = Math.max(before.length, after.length) > MAX_VALUE ? Math.max(0, same - CONTEXT) : 0;
+  const shorten = (text: string) => `${start ? "…" : ""}${text.slice(start, start + MAX_VALUE)}${text.length > start + MAX_VALUE ? "…" : ""}`;
+  return `${shorten(before)} → ${shorten(after)}`;
 }
 
 function listChanges(before: unknown, after: unknown, path: string): string[] {
   if (before === after || QUIET_FIELDS.includes(path)) return [];
   const [oldMembers, newMembers] = [getMembers(before), getMembers(after)];
-  if (!oldMembers || !newMembers) return [`${path}: ${formatValue(before)} → ${formatValue(after)}`];
+  if (!oldMembers || !newMembers) return [`${path}: ${formatChange(formatValue(before), formatValue(after))}`];
   const names = new Set([...oldMembers.keys(), ...newMembers.keys()]);
   return [...names].flatMap((name) => listChanges(oldMembers.get(name), newMembers.get(name), path ? `${path}.${name}` : name));
 }

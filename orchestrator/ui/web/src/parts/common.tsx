@@ -3,8 +3,11 @@
 import type { ComponentChildren, ComponentType } from "preact";
 import { useEffect, useReducer, useRef, useState } from "preact/hooks";
 import type { Feed } from "../api/feed";
+import { type ApiError, isUnreachable, probeServer } from "../api/http";
+import { useLoad } from "../api/poll";
+import { useStore } from "../api/store";
 import type { Health } from "../model/health";
-import { age } from "../model/text";
+import { age, count } from "../model/text";
 import { go } from "../router";
 
 const ticking = new Set<() => void>();
@@ -68,14 +71,16 @@ export function describeForbidden(paths: string[]): string {
   return `You do not have permission to list ${ALTERNATIVES.format(resources)}${scope}.`;
 }
 
-/** Says which of the lists the server has refused, so that a missing permission never looks like an empty list. */
+/** Says which of the lists are refused or cut short, so that neither looks like a complete list. */
 export function Refusal({ feeds }: { feeds: (Feed | null)[] }) {
   const refused = feeds.filter((feed): feed is Feed => feed?.state === "refused");
+  const truncated = feeds.find((feed) => feed?.truncated);
   const forbiddenPaths = refused.filter((feed) => feed.forbidden).map((feed) => feed.path);
   return (
     <>
       {forbiddenPaths.length > 0 && <p class="refusal">{describeForbidden(forbiddenPaths)}</p>}
       <Problem text={refused.find((feed) => !feed.forbidden)?.error ?? ""} />
+      {truncated && <p class="refusal">Only the first {count(truncated.items.length)} {truncated.path.split("/").at(-1)} are shown and searched.</p>}
     </>
   );
 }
@@ -89,20 +94,26 @@ export function Action({
   run,
   children,
   confirm,
+  consequence,
   kind = "",
   disabled = false,
   title,
   isSubmit = false,
+  isRepeatable = false,
 }: {
   run: () => Promise<unknown>;
   children: ComponentChildren;
   /** Asked before the work begins. */
   confirm?: string;
+  /** Shown below the question. */
+  consequence?: string;
   kind?: "" | "danger" | "primary";
   disabled?: boolean;
   title?: string;
   /** Whether Enter in a field of the surrounding form runs the action. */
   isSubmit?: boolean;
+  /** Whether a click counts while the work of an earlier click goes on. */
+  isRepeatable?: boolean;
 }) {
   const [busy, setBusy] = useState(false);
   const [asking, setAsking] = useState(false);
@@ -124,7 +135,7 @@ export function Action({
       <button
         type={isSubmit ? "submit" : "button"}
         class={kind}
-        disabled={busy || disabled}
+        disabled={(busy && !isRepeatable) || disabled}
         aria-busy={busy}
         title={title}
         onClick={() => (confirm ? setAsking(true) : void start())}
@@ -133,6 +144,7 @@ export function Action({
       </button>
       {asking && (
         <Dialog title={confirm ?? ""} onClose={() => setAsking(false)}>
+          {consequence && <p>{consequence}</p>}
           <div class="row end">
             <button type="button" onClick={() => setAsking(false)}>
               Cancel
@@ -144,7 +156,7 @@ export function Action({
         </Dialog>
       )}
       {error && (
-        <Dialog title="The server refused" onClose={() => setError("")}>
+        <Dialog title="The action failed" onClose={() => setError("")}>
           <Problem text={error} />
           <div class="row end">
             <button type="button" onClick={() => setError("")}>
@@ -191,15 +203,25 @@ export function Bar({ share, label, level = share > 0.9 ? "bad" : share > 0.7 ? 
   );
 }
 
-export function Loading() {
-  return <p class="quiet">Loading…</p>;
+/** Stands in for a value that is not loaded: it is on its way, the server is unreachable, or `error` says why not. */
+export function Loading({ error }: { error?: ApiError }) {
+  const isWaiting = useStore(isUnreachable);
+  if (error?.code === 403) return <p class="refusal">You do not have permission: {error.message}</p>;
+  if (error && error.code !== 0) return <Problem text={error.message} />;
+  return <p class="quiet">{isWaiting ? "Waiting for the server…" : "Loading…"}</p>;
 }
 
-/** A part that is loaded when it is first shown. */
+function NotLoaded() {
+  return <Problem text="This part of the page could not be loaded, perhaps because Podium was upgraded. Reload the page." />;
+}
+
+/** A part that is loaded when it is first shown. Browsers never repeat a failed import, so it waits for the server. */
 export function useLoaded<P>(load: () => Promise<{ default: ComponentType<P> }>): ComponentType<P> | null {
-  const [found, setFound] = useState<ComponentType<P> | null>(null);
-  useEffect(() => {
-    void load().then((module) => setFound(() => module.default));
-  }, []);
-  return found;
+  const loadPart = async () => {
+    await probeServer();
+    return load().catch(() => ({ default: NotLoaded }));
+  };
+  const part = useRef<ComponentType<P> | null>(null);
+  const { value } = useLoad(part.current ? "" : "part", loadPart);
+  return (part.current ??= value?.default ?? null);
 }

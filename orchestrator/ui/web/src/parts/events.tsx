@@ -63,7 +63,7 @@ export function EventList({ events, empty, showObjects = false }: { events: Obj[
 export function Events({ item }: { item: Obj }) {
   // Events about objects without a namespace are kept in "default".
   const feed = useFeed(pathOf(EVENTS, item.metadata.namespace ?? "default"), buildFieldQuery(`involvedObject.uid=${item.metadata.uid}`))!;
-  if (feed.state === "loading") return <Loading />;
+  if (feed.waiting) return <Loading />;
   if (feed.state === "refused") return <Refusal feeds={[feed]} />;
   return <EventList events={feed.items} empty="There were no Events in the last hour." />;
 }

@@ -1,7 +1,8 @@
 /** The clock and the faults of a simulated cluster. Other clusters, and users who may not, show nothing of them. */
 
-import { useEffect, useState } from "preact/hooks";
-import { ApiError, request } from "../api/http";
+import { useRef } from "preact/hooks";
+import { request } from "../api/http";
+import { usePolled } from "../api/poll";
 import { Action } from "./common";
 
 const FAULTS = "/podium/v1/faults";
@@ -23,16 +24,11 @@ interface State {
 }
 
 /** The state, and a function that posts an order and then reads the state again. */
-function useSwitches(): [State | null, (path: string, body: unknown) => Promise<void>] {
-  const [state, setState] = useState<State | null>(null);
-  const look = () => request<State>(FAULTS).then(setState);
-  useEffect(() => {
-    const again = () => look().catch((problem: unknown) => problem instanceof ApiError && [403, 404].includes(problem.code) && clearInterval(timer));
-    const timer = setInterval(() => document.hidden || void again(), LOOK_MS);
-    void again();
-    return () => clearInterval(timer);
-  }, []);
-  return [state, (path, body) => request(path, { method: "POST", body }).then(look)];
+function useSwitches(): [State | undefined, (path: string, body: unknown) => Promise<void>] {
+  const isRefused = useRef(false);
+  const { value, error, reload } = usePolled<State>(isRefused.current ? "" : FAULTS, { intervalMs: LOOK_MS });
+  isRefused.current ||= error?.code === 403 || error?.code === 404;
+  return [value, (path, body) => request(path, { method: "POST", body }).then(reload)];
 }
 
 export function Simulation() {

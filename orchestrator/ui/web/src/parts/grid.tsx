@@ -15,6 +15,8 @@ export interface GridColumn<T> {
   sort?: (item: T) => string | number;
   /** Hidden on narrow screens. */
   wide?: boolean;
+  /** Whether it tells rows with equal names apart. Narrow screens show it below the name. */
+  identifies?: boolean;
   /** Numbers, aligned to the right. */
   number?: boolean;
 }
@@ -62,6 +64,7 @@ export function Grid<T>({
   drawn.current = body.current ? firstRow(body.current) : 0;
   const first = Math.max(0, Math.min(rows.length, drawn.current - MARGIN_ROWS));
   const last = Math.min(rows.length, first + Math.ceil(innerHeight / ROW_PIXELS) + 2 * MARGIN_ROWS);
+  const identifying = columns.filter((column) => column.identifies);
   if (!items.length) return <p class="quiet">{empty}</p>;
   return (
     <div class="grid">
@@ -96,7 +99,14 @@ export function Grid<T>({
             <tr key={keyOf(item)} aria-rowindex={first + index + 2}>
               {columns.map((column) => (
                 <td key={column.title} class={classes(column)}>
-                  {column.cell(item)}
+                  {column === columns[0] && identifying.length ? (
+                    <>
+                      <div class="name">{column.cell(item)}</div>
+                      <small class="narrow">{identifying.map(({ cell }) => cell(item)).join(" · ")}</small>
+                    </>
+                  ) : (
+                    column.cell(item)
+                  )}
                 </td>
               ))}
             </tr>

@@ -1,10 +1,10 @@
 /** The recorded versions of an object, any two of them compared. Loaded only when it is opened. */
 
-import { useEffect, useState } from "preact/hooks";
-import { useLatestRequest } from "../api/poll";
+import { useState } from "preact/hooks";
+import { readPages, useLoad } from "../api/poll";
 import type { Obj } from "../api/types";
 import { go, usePlace, withQuery } from "../router";
-import { Age, Loading, Problem, messageOf } from "./common";
+import { Age, Loading } from "./common";
 import { Difference } from "./comparison";
 import { textOf } from "./editor";
 
@@ -34,26 +34,19 @@ function writtenAt({ time, object: item }: Version): string {
 
 export default function History({ path, version }: { path: string; version: string }) {
   const { query } = usePlace();
-  const [page, setPage] = useState<Page | null>(null);
-  const [error, setError] = useState("");
+  const [pageCount, setPageCount] = useState(1);
   const status = query.get("status") === "true";
-  const request = useLatestRequest();
-  const load = (before: number, newer: Version[]) =>
-    request<Page>(`/podium/v1/history?path=${encodeURIComponent(path)}&status=${status}&before=${before}`).then(
-      (found) => (setPage({ versions: [...found.versions, ...newer], next: found.next }), setError("")),
-      (problem: unknown) => setError(messageOf(problem)),
-    );
-  useEffect(() => void load(0, []), [path, version, status]);
-  if (error) return <Problem text={error} />;
-  if (!page) return <Loading />;
-  const { versions, next } = page;
+  const address = `/podium/v1/history?path=${encodeURIComponent(path)}&status=${status}`;
+  const { value: pages, error } = useLoad(address, () => readPages<Page>(address, pageCount), { version: `${version} ${pageCount}` });
+  if (!pages) return <Loading error={error} />;
+  const [versions, next] = [pages.toReversed().flatMap((page) => page.versions), pages.at(-1)!.next];
   const more = (
     <>
       <label>
         <input type="checkbox" checked={status} onChange={(event) => go(withQuery({ status: event.currentTarget.checked ? "true" : "" }), true)} /> status too
       </label>
       {next > 0 && (
-        <button type="button" onClick={() => void load(next, versions)}>
+        <button type="button" onClick={() => setPageCount(pageCount + 1)}>
           Older versions
         </button>
       )}

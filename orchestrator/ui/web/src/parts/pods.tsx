@@ -32,7 +32,7 @@ function countRestarts(pod: Obj): number {
 
 const COLUMNS: GridColumn<Obj>[] = [
   { title: "Name", sort: (pod) => pod.metadata.name, cell: (pod) => <Link to={objectAddress(PODS, pod.metadata.namespace, pod.metadata.name)}>{pod.metadata.name}</Link> },
-  { title: "Namespace", wide: true, sort: (pod) => pod.metadata.namespace ?? "", cell: (pod) => pod.metadata.namespace },
+  { title: "Namespace", wide: true, identifies: true, sort: (pod) => pod.metadata.namespace ?? "", cell: (pod) => pod.metadata.namespace },
   { title: "State", sort: (pod) => podHealth(pod).word, cell: (pod) => <Badge health={podHealth(pod)} /> },
   { title: "Node", wide: true, sort: (pod) => pod.spec?.nodeName ?? "", cell: (pod) => renderLink("Node", pod.spec?.nodeName) },
   { title: "Address", wide: true, cell: (pod) => pod.status?.podIP },
@@ -47,7 +47,12 @@ export function PodTable({ limit, ...subject }: Subject & { limit?: number }) {
   if (feed?.state === "refused") return <Refusal feeds={[feed]} />;
   if (feed?.waiting) return <Loading />;
   const columns = subject.kind.namespaced ? NAMESPACE_COLUMNS : NODE_COLUMNS;
-  return <Grid label="Pods" items={pods} limit={limit} columns={columns} keyOf={(pod) => pod.metadata.uid ?? ""} empty="There are no pods." />;
+  return (
+    <>
+      <Refusal feeds={[feed]} />
+      <Grid label="Pods" items={pods} limit={limit} columns={columns} keyOf={(pod) => pod.metadata.uid ?? ""} empty="There are no pods." />
+    </>
+  );
 }
 
 export function PodLogs(subject: Subject) {

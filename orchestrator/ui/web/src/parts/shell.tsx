@@ -3,9 +3,9 @@
 import { FitAddon } from "@xterm/addon-fit";
 import { Terminal } from "@xterm/xterm";
 import "@xterm/xterm/css/xterm.css";
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { PODS, pathOf } from "../api/kinds";
-import { openSocket } from "../api/socket";
+import { findRefusal, openSocket } from "../api/socket";
 
 const STDIN = 0;
 const ERROR = 3;
@@ -23,7 +23,10 @@ function message(channel: number, text: string): Uint8Array {
 
 export default function Shell({ namespace, pod, container }: { namespace: string; pod: string; container: string }) {
   const box = useRef<HTMLDivElement>(null);
+  const [attempt, setAttempt] = useState(0);
+  const [isClosed, setClosed] = useState(false);
   useEffect(() => {
+    setClosed(false);
     const terminal = new Terminal({ fontSize: 13, cursorBlink: true, scrollback: 5000, screenReaderMode: true });
     const fit = new FitAddon();
     terminal.loadAddon(fit);
@@ -31,15 +34,18 @@ export default function Shell({ namespace, pod, container }: { namespace: string
     fit.fit();
     const query = new URLSearchParams({ container, stdin: "true", stdout: "true", tty: "true" });
     for (const word of SHELL) query.append("command", word);
-    const socket = openSocket(`${pathOf(PODS, namespace, pod)}/exec?${query}`, ["v5.channel.k8s.io", "v4.channel.k8s.io"]);
+    const path = `${pathOf(PODS, namespace, pod)}/exec?${query}`;
+    const socket = openSocket(path, ["v5.channel.k8s.io", "v4.channel.k8s.io"]);
     /** What is typed before the connection is open. */
     let early = "";
+    let wasOpen = false;
     const send = (channel: number, text: string) => {
       if (socket.readyState === WebSocket.OPEN) socket.send(message(channel, text) as Uint8Array<ArrayBuffer>);
       else if (socket.readyState === WebSocket.CONNECTING && channel === STDIN) early += text;
     };
     const resize = () => send(RESIZE, JSON.stringify({ Width: terminal.cols, Height: terminal.rows }));
     socket.onopen = () => {
+      wasOpen = true;
       resize();
       if (early) send(STDIN, early);
       terminal.focus();
@@ -53,7 +59,12 @@ export default function Shell({ namespace, pod, container }: { namespace: string
       const status = JSON.parse(new TextDecoder().decode(bytes.subarray(1))) as { status: string; message?: string };
       terminal.write(`\r\n\x1b[2m${status.status === "Success" ? "The shell has ended." : (status.message ?? "")}\x1b[0m\r\n`);
     };
-    socket.onclose = () => terminal.write("\r\n\x1b[2mNot connected.\x1b[0m\r\n");
+    socket.onclose = async () => {
+      const refusal = wasOpen ? null : await findRefusal(path);
+      if (!socket.onclose) return;
+      terminal.write(`\r\n\x1b[2mNot connected${refusal ? `: ${refusal.message}` : "."}\x1b[0m\r\n`);
+      setClosed(true);
+    };
     terminal.onData((text) => send(STDIN, text));
     terminal.onResize(resize);
     const observer = new ResizeObserver(() => fit.fit());
@@ -64,6 +75,15 @@ export default function Shell({ namespace, pod, container }: { namespace: string
       socket.close();
       terminal.dispose();
     };
-  }, [namespace, pod, container]);
-  return <div class="shell" ref={box} />;
+  }, [namespace, pod, container, attempt]);
+  return (
+    <>
+      <div class="shell" ref={box} />
+      {isClosed && (
+        <button type="button" onClick={() => setAttempt(attempt + 1)}>
+          Connect again
+        </button>
+      )}
+    </>
+  );
 }

@@ -3,9 +3,9 @@
 import { useState } from "preact/hooks";
 import { useCan } from "../api/access";
 import { useFeed } from "../api/feed";
-import { AUTOSCALERS, JOBS, type Kind, pathOf } from "../api/kinds";
+import { AUTOSCALERS, CRONJOBS, JOBS, type Kind, pathOf } from "../api/kinds";
 import type { Fields, Obj } from "../api/types";
-import { restart, revisionKind, revisions, runCronJob, scale, setPaused } from "../model/actions";
+import { restart, revisionKind, revisions, runCronJob, scale, scaleBy, setPaused, setSuspended } from "../model/actions";
 import { replicasOf } from "../model/health";
 import { formatQuantity } from "../model/text";
 import { Action, Age, Bar, Link, Loading, Refusal } from "./common";
@@ -32,7 +32,7 @@ export function Replicas({ kind, item }: { kind: Kind; item: Obj }) {
           class="row"
           onSubmit={(event) => event.preventDefault()}
         >
-          <Action run={() => scale(kind, item, Math.max(0, wanted - 1))} disabled={!wanted} title="One replica less">
+          <Action isRepeatable run={() => scaleBy(kind, item, -1)} disabled={!wanted} title="One replica less">
             −
           </Action>
           <input
@@ -42,7 +42,7 @@ export function Replicas({ kind, item }: { kind: Kind; item: Obj }) {
             value={typed ?? String(wanted)}
             onInput={(event) => setTyped(event.currentTarget.value.trim())}
           />
-          <Action run={() => scale(kind, item, wanted + 1)} title="One replica more">
+          <Action isRepeatable run={() => scaleBy(kind, item, 1)} title="One replica more">
             +
           </Action>
           <Action kind="primary" isSubmit disabled={!valid || number === wanted} run={() => scale(kind, item, number).then(() => setTyped((latest) => (latest === typed ? null : latest)))}>
@@ -68,13 +68,19 @@ export function WorkloadActions({ kind, item }: { kind: Kind; item: Obj }) {
   );
 }
 
-export function RunNow({ cronJob }: { cronJob: Obj }) {
-  const { namespace } = cronJob.metadata;
-  if (!useCan("create", JOBS, namespace)) return null;
+export function CronJobActions({ cronJob }: { cronJob: Obj }) {
+  const { namespace, name } = cronJob.metadata;
+  const [mayRun, mayPatch] = [useCan("create", JOBS, namespace), useCan("patch", CRONJOBS, namespace, name)];
+  const isSuspended = Boolean(cronJob.spec.suspend);
   return (
-    <Action kind="primary" run={() => runCronJob(cronJob).then((job) => go(objectAddress(JOBS, namespace, job.metadata.name)))}>
-      Run now
-    </Action>
+    <>
+      {mayRun && (
+        <Action kind="primary" run={() => runCronJob(cronJob).then((job) => go(objectAddress(JOBS, namespace, job.metadata.name)))}>
+          Run now
+        </Action>
+      )}
+      {mayPatch && <Action run={() => setSuspended(cronJob, !isSuspended)}>{isSuspended ? "Resume" : "Suspend"}</Action>}
+    </>
   );
 }
 
@@ -82,7 +88,7 @@ export function Revisions({ kind, item }: { kind: Kind; item: Obj }) {
   const source = revisionKind(kind);
   const feed = useFeed(pathOf(source, item.metadata.namespace));
   const allowed = useCan("patch", kind, item.metadata.namespace, item.metadata.name);
-  if (!feed || feed.state === "loading") return <Loading />;
+  if (!feed || feed.waiting) return <Loading />;
   if (feed.state === "refused") return <Refusal feeds={[feed]} />;
   const found = revisions(kind, item, feed.items);
   const paused = Boolean(item.spec?.paused);

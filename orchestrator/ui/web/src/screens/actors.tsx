@@ -1,9 +1,9 @@
 /** The supervision tree: what runs in the control plane and on the nodes. */
 
-import { useEffect, useRef, useState } from "preact/hooks";
-import { request } from "../api/http";
+import { useRef, useState } from "preact/hooks";
+import { usePolled } from "../api/poll";
 import { count } from "../model/text";
-import { Loading, Problem, messageOf } from "../parts/common";
+import { Loading } from "../parts/common";
 
 const REFRESH_MS = 2000;
 /** Children drawn of one supervisor until it is opened fully. */
@@ -30,25 +30,10 @@ interface Report {
 }
 
 export function Actors() {
-  const [report, setReport] = useState<Report | null>(null);
-  const [error, setError] = useState("");
-  useEffect(() => {
-    const ask = () =>
-      request<Report>("/podium/v1/status").then(
-        (found) => {
-          setReport(found);
-          setError("");
-        },
-        (problem: unknown) => setError(messageOf(problem)),
-      );
-    void ask();
-    const timer = setInterval(() => document.hidden || void ask(), REFRESH_MS);
-    return () => clearInterval(timer);
-  }, []);
+  const { value: report, error } = usePolled<Report>("/podium/v1/status", { intervalMs: REFRESH_MS });
   return (
     <main>
       <h1>Actors</h1>
-      <Problem text={error} />
       {report ? (
         <>
           <p class="quiet">
@@ -75,7 +60,7 @@ export function Actors() {
           </table>
         </>
       ) : (
-        !error && <Loading />
+        <Loading error={error} />
       )}
     </main>
   );

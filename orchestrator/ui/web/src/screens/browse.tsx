@@ -1,21 +1,24 @@
 /** The objects of any kind, in the columns that the server defines, page by page. */
 
-import { useEffect, useState } from "preact/hooks";
-import { ApiError, TABLE, request } from "../api/http";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { TABLE, request } from "../api/http";
 import { type Kind, POD_METRICS, getBuiltInName, pathOf, useFreshKinds } from "../api/kinds";
+import { type Loaded, useLoad } from "../api/poll";
 import { openSocket } from "../api/socket";
 import type { Meta, Table } from "../api/types";
 import { type Resource, useUsage } from "../api/usage";
 import { assessPodStatus } from "../model/health";
 import { buildNameQuery } from "../model/selectors";
 import { bytes, cores, count, formatCell, formatPluralKind } from "../model/text";
-import { Age, Badge, Link, Loading, Problem, describeForbidden, messageOf } from "../parts/common";
+import { Age, Badge, Link, Loading, Problem, describeForbidden } from "../parts/common";
 import { Grid, type GridColumn } from "../parts/grid";
 import { Search } from "../parts/search";
 import { renderLink } from "../parts/values";
 import { chosen, listAddress, objectAddress, usePlace } from "../router";
 
 const PAGE = 500;
+/** The pages that a search reads at most. */
+const SEARCHED_PAGES = 40;
 /** Between two reads of a list that changes all the time. */
 const REFRESH_MS = 700;
 /** The columns of `kubectl get pods -o wide` that the list of pods shows too. */
@@ -48,45 +51,16 @@ async function read(path: string, pages: number, name: string): Promise<Listing>
 }
 
 /** The first pages of a collection, read again after each change. */
-function useTable(path: string, pages: number, name: string): { listing: Listing | null; error: string } {
-  const [listing, setListing] = useState<Listing | null>(null);
-  const [error, setError] = useState("");
+function useTable(path: string, pages: number, name: string): Loaded<Listing> {
+  const loaded = useLoad(`${path} ${pages} ${name}`, () => read(path, pages, name), { gapMs: REFRESH_MS, isCostly: pages > 1 });
+  const socket = useRef<WebSocket | null>(null);
   useEffect(() => {
-    let timer = 0;
-    let socket: WebSocket | null = null;
-    let closed = false;
-    const refresh = async () => {
-      try {
-        const found = await read(path, pages, name);
-        if (closed) return;
-        setListing(found);
-        setError("");
-        if (!socket) follow(found.table.metadata.resourceVersion ?? "");
-      } catch (problem) {
-        if (closed) return;
-        setError(problem instanceof ApiError && problem.code === 403 ? describeForbidden([path]) : messageOf(problem));
-        timer = window.setTimeout(() => void refresh(), 3000);
-        return;
-      }
-      timer = 0;
-    };
-    const follow = (revision: string) => {
-      socket = openSocket(`${path}?watch=true&resourceVersion=${revision}`, ["binary.k8s.io"]);
-      socket.onmessage = () => (timer ||= window.setTimeout(() => void refresh(), REFRESH_MS));
-      socket.onclose = () => {
-        socket = null;
-        if (!closed) timer ||= window.setTimeout(() => void refresh(), REFRESH_MS);
-      };
-    };
-    setListing(null);
-    void refresh();
-    return () => {
-      closed = true;
-      clearTimeout(timer);
-      socket?.close();
-    };
-  }, [path, pages, name]);
-  return { listing, error };
+    if (!loaded.value || (socket.current && socket.current.readyState < WebSocket.CLOSING)) return;
+    socket.current = openSocket(`${path}?watch=true&resourceVersion=${loaded.value.table.metadata.resourceVersion ?? ""}`, ["binary.k8s.io"]);
+    socket.current.onmessage = socket.current.onclose = loaded.reload;
+  }, [loaded.value]);
+  useEffect(() => () => socket.current?.close(), []);
+  return loaded;
 }
 
 function columnsOf(kind: Kind, table: Table, everywhere: boolean): GridColumn<Row>[] {
@@ -111,7 +85,7 @@ function columnsOf(kind: Kind, table: Table, everywhere: boolean): GridColumn<Ro
       },
     });
     if (isName && everywhere) {
-      found.push({ title: "Namespace", wide: true, sort: ({ meta }) => meta.namespace ?? "", cell: ({ meta }) => meta.namespace });
+      found.push({ title: "Namespace", wide: true, identifies: true, sort: ({ meta }) => meta.namespace ?? "", cell: ({ meta }) => meta.namespace });
     }
   });
   return found;
@@ -135,13 +109,14 @@ function usePodUsageColumns(namespace: string | null): GridColumn<Row>[] {
 
 export function Browse() {
   const { parts, query } = usePlace();
-  const { kinds, isFresh } = useFreshKinds(parts.join("/"));
-  if (!kinds) return <Loading />;
+  const { kinds, isFresh, error } = useFreshKinds(parts.join("/"));
+  if (!kinds) return <Loading error={error} />;
   if (parts.length < 4) return <Kinds kinds={kinds} />;
   const found = chosen(parts, kinds);
-  if (!found && !isFresh) return <Loading />;
+  if (!found && !isFresh) return <Loading error={error} />;
   if (!found) return <Problem text={`The server has no ${parts[3]} in ${parts[1]}/${parts[2]}.`} />;
-  return <List key={pathOf(found.kind)} kind={found.kind} namespace={query.get("ns") ?? ""} search={query.get("q") ?? ""} />;
+  const namespace = query.get("ns") ?? "";
+  return <List key={pathOf(found.kind, namespace)} kind={found.kind} namespace={namespace} search={query.get("q") ?? ""} />;
 }
 
 function Kinds({ kinds }: { kinds: Kind[] }) {
@@ -175,7 +150,7 @@ function List({ kind, namespace, search }: { kind: Kind; namespace: string; sear
   const [pages, setPages] = useState(1);
   const [exact, setExact] = useState("");
   const place = kind.namespaced ? namespace : "";
-  const { listing, error } = useTable(pathOf(kind, place), pages, exact);
+  const { value: listing, error } = useTable(pathOf(kind, place), pages, exact);
   const words = exact ? [] : search.toLowerCase().split(/\s+/).filter(Boolean);
   const rows = (listing?.rows ?? []).filter((row) => {
     const text = [row.meta.name, row.meta.namespace, ...row.cells].join(" ").toLowerCase();
@@ -183,6 +158,8 @@ function List({ kind, namespace, search }: { kind: Kind; namespace: string; sear
   });
   const remaining = listing?.table.metadata.remainingItemCount ?? 0;
   const more = Boolean(listing?.table.metadata.continue);
+  const mustReadOn = more && words.length > 0 && pages < SEARCHED_PAGES;
+  useEffect(() => void (mustReadOn && setPages(SEARCHED_PAGES)), [mustReadOn]);
   const isPod = getBuiltInName(kind) === "Pod";
   // The metrics API has no pages, so the usage of a long list would cost more than the list.
   const usageColumns = usePodUsageColumns(isPod && listing && !more && !exact ? place : null);
@@ -190,17 +167,18 @@ function List({ kind, namespace, search }: { kind: Kind; namespace: string; sear
     <main>
       <h1>{formatPluralKind(kind.kind, kind.resource)}</h1>
       <Search label={`Search ${kind.resource}`} />
-      <Problem text={error} />
-      {listing ? (
+      {listing && !mustReadOn ? (
         <Grid
           label={kind.kind}
           items={rows}
           columns={[...columnsOf(kind, listing.table, kind.namespaced && !namespace), ...usageColumns]}
           keyOf={({ meta }) => meta.uid ?? `${meta.namespace}/${meta.name}`}
-          empty={words.length || exact ? "Nothing matches the search." : `There is no ${kind.kind}${place ? ` in ${place}` : ""}.`}
+          empty={words.length || exact ? `Nothing matches the search${more ? ` among the first ${count(listing.rows.length)}` : ""}.` : `There is no ${kind.kind}${place ? ` in ${place}` : ""}.`}
         />
+      ) : error?.code === 403 ? (
+        <p class="refusal">{describeForbidden([pathOf(kind, place)])}</p>
       ) : (
-        !error && <Loading />
+        <Loading error={error} />
       )}
       {exact && (
         <p>
@@ -210,10 +188,10 @@ function List({ kind, namespace, search }: { kind: Kind; namespace: string; sear
           </button>
         </p>
       )}
-      {more && (
+      {more && !mustReadOn && (
         <p class="row">
           <span class="quiet">
-            {count(listing?.rows.length ?? 0)} shown{remaining ? `, ${count(remaining)} more` : ""}.{isPod && " CPU and memory appear when the list is complete."}
+            {count(listing?.rows.length ?? 0)} {words.length ? "searched" : "shown"}{remaining ? `, ${count(remaining)} more` : ""}.{isPod && " CPU and memory appear when the list is complete."}
           </span>
           <button type="button" onClick={() => setPages(pages + 4)}>
             Show more

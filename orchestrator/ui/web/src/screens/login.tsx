@@ -1,16 +1,17 @@
 import { useState } from "preact/hooks";
-import { loginWithToken } from "../api/http";
+import { loginWithToken, sessionProblem } from "../api/http";
+import { useStore } from "../api/store";
 import { Problem, messageOf } from "../parts/common";
 
-export function Login({ problem }: { problem: string }) {
+export function Login() {
   const [token, setToken] = useState("");
-  const [error, setError] = useState(problem);
+  const error = useStore(sessionProblem);
   const submit = async (event: Event) => {
     event.preventDefault();
     try {
       await loginWithToken(token.trim());
     } catch (refusal) {
-      setError(messageOf(refusal));
+      sessionProblem.set(messageOf(refusal));
     }
   };
   return (

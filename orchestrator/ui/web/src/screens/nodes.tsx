@@ -54,7 +54,8 @@ export function Nodes() {
       <h1>Nodes</h1>
       <Simulation />
       <Search label="Search nodes" />
-      {feed?.state === "refused" ? <Refusal feeds={[feed]} /> : feed?.waiting ? <Loading /> : <Grid label="Nodes" items={found} columns={columns} keyOf={(node) => node.metadata.uid ?? ""} empty="No node matches." />}
+      <Refusal feeds={[feed]} />
+      {feed?.state === "refused" ? null : feed?.waiting ? <Loading /> : <Grid label="Nodes" items={found} columns={columns} keyOf={(node) => node.metadata.uid ?? ""} empty="No node matches." />}
     </main>
   );
 }

@@ -35,7 +35,7 @@ export function Now() {
     <main>
       <h1>Now</h1>
       <dl class="figures">
-        <Figure name="Nodes ready" to={screen("nodes")} text={nodes?.state === "refused" ? "–" : `${nodes?.state === "loading" ? "…" : count(ready)} of ${count((nodes?.items.length ?? 0) + (nodes?.remaining ?? 0))}`} />
+        <Figure name="Nodes ready" to={screen("nodes")} text={nodes?.state === "refused" || nodes?.waiting ? "–" : `${nodes?.state === "loading" ? "…" : count(ready)} of ${count((nodes?.items.length ?? 0) + (nodes?.remaining ?? 0))}`} />
         <Figure name="Workloads" to={screen("workloads")} text={workloads.length ? count(workloads.reduce((sum, total) => sum + total)) : "–"} />
         <Figure name="Pods" to={listAddress(PODS)} text={pods === null ? "–" : count(pods)} />
         <Figure name="CPU used on nodes" to={screen("nodes")} text={formatUsedShare("cpu")} />
@@ -62,7 +62,7 @@ function Problems({ namespace }: { namespace: string }) {
             <DegradationRow key={degradation.problem} {...degradation} />
           ))}
           {problems.map((entry) => (
-            <Row key={entry.path} entry={entry} health={{ level: "bad", word: "Problem" }} />
+            <Row key={`${entry.path} ${entry.sentence}`} entry={entry} health={{ level: "bad", word: "Problem" }} />
           ))}
           {inProgress.map((entry) => (
             <Row key={entry.path} entry={entry} health={{ level: "busy", word: "In progress" }} />
@@ -70,7 +70,7 @@ function Problems({ namespace }: { namespace: string }) {
         </ul>
       )}
       {!survey && !error && <Loading />}
-      {survey && isEmpty && <p class={unchecked.length ? "" : "settled"}>{unchecked.length ? "No problem was found in what could be checked." : "No problem was found."}</p>}
+      {survey && !error && isEmpty && <p class={unchecked.length ? "" : "settled"}>{unchecked.length ? "No problem was found in what could be checked." : "No problem was found."}</p>}
       {[...notes.map((note) => `Note: ${note}`), ...unchecked.map((gap) => `Not checked: ${gap}`)].map((remark) => (
         <p key={remark} class="quiet">
           {remark}

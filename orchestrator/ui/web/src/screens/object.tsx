@@ -1,22 +1,24 @@
 /** One object: its state and what can be done with it. */
 
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { useAccess, useCan } from "../api/access";
 import { useObject } from "../api/feed";
-import { type Kind, NODES, PODS, getBuiltInName, pathOf, useFreshKinds } from "../api/kinds";
+import { type Kind, PODS, getBuiltInName, pathOf, useFreshKinds } from "../api/kinds";
 import type { Obj } from "../api/types";
 import { type Why, useWhy } from "../api/why";
-import { cordon, drain, remove } from "../model/actions";
+import { remove } from "../model/actions";
+import { describeDeletion } from "../model/deletion";
 import { type Health, healthOf } from "../model/health";
 import { Overview } from "../overview";
 import { Chain } from "../parts/chain";
-import { Action, Age, Badge, Link, Loading, Problem, Refusal, Tabs, messageOf, useLoaded } from "../parts/common";
+import { Action, Age, Badge, Link, Loading, Problem, Refusal, Tabs, useLoaded } from "../parts/common";
+import { NodeActions } from "../parts/drain";
 import { Remedies } from "../parts/remedies";
 import { Events } from "../parts/events";
 import { NodeFaults } from "../parts/faults";
 import { PodLogs, PodTable } from "../parts/pods";
 import { renderLink } from "../parts/values";
-import { Revisions, RunNow, WorkloadActions } from "../parts/workload";
+import { CronJobActions, Revisions, WorkloadActions } from "../parts/workload";
 import { chosen, listAddress, usePlace, withQuery } from "../router";
 
 const WORKLOADS = ["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"];
@@ -24,10 +26,10 @@ const WITH_REVISIONS = ["Deployment", "StatefulSet", "DaemonSet"];
 
 export function ObjectScreen() {
   const { parts } = usePlace();
-  const { kinds, isFresh } = useFreshKinds(parts.slice(1, 4).join("/"));
-  if (!kinds) return <Loading />;
+  const { kinds, isFresh, error } = useFreshKinds(parts.slice(0, 4).join("/"));
+  if (!kinds) return <Loading error={error} />;
   const found = chosen(parts, kinds);
-  if (!found && !isFresh) return <Loading />;
+  if (!found && !isFresh) return <Loading error={error} />;
   if (!found?.name) return <Problem text="The server does not know this kind of object." />;
   return <Shown key={pathOf(found.kind, found.namespace, found.name)} {...found} />;
 }
@@ -65,7 +67,7 @@ function Shown({ kind, namespace, name }: { kind: Kind; namespace: string; name:
   const { query } = usePlace();
   const path = pathOf(kind, namespace, name);
   const { object: item, feed } = useObject(path);
-  const why = useWhy(item === undefined ? "" : path, item?.metadata.resourceVersion);
+  const { value: why, error: whyError } = useWhy(item === undefined ? "" : path, item?.metadata.resourceVersion);
   const health = item ? chooseBadge(healthOf(kindName, item), why) : null;
   const removable = useCan("delete", kind, namespace, name);
   const title = `${kind.kind} ${name}`;
@@ -98,11 +100,11 @@ function Shown({ kind, namespace, name }: { kind: Kind; namespace: string; name:
         </div>
         <div class="row">
           {WORKLOADS.includes(kindName) && <WorkloadActions kind={kind} item={item} />}
-          {kindName === "CronJob" && <RunNow cronJob={item} />}
+          {kindName === "CronJob" && <CronJobActions cronJob={item} />}
           {kindName === "Node" && <NodeActions item={item} />}
           {kindName === "Node" && <NodeFaults name={name} />}
           {removable && (
-            <Action kind="danger" run={() => remove(kind, item)} confirm={`Delete ${title}?`}>
+            <Action kind="danger" run={() => remove(kind, item)} confirm={`Delete ${title}${namespace && ` in the namespace ${namespace}`}?`} consequence={describeDeletion(kindName, item)}>
               Delete
             </Action>
           )}
@@ -110,6 +112,7 @@ function Shown({ kind, namespace, name }: { kind: Kind; namespace: string; name:
       </header>
       <section class={why?.sentence ? "why" : "why well"} aria-label="Why">
         <p>{why?.sentence ? <strong>{why.sentence}</strong> : why?.facts}</p>
+        {whyError && <p class="quiet">Not checked for problems: {whyError.message}</p>}
         {why?.next && <Remedies advice={why.next} />}
         {why?.address && <Address {...why.address} />}
         {why && why.path.length > 1 && <p class="quiet">{why.path.join(" → ")}</p>}
@@ -135,45 +138,6 @@ function tabsOf(kindName: string): string[] {
   if (kindName === "Pod") tabs.push("Shell");
   if (WITH_REVISIONS.includes(kindName)) tabs.push("Revisions");
   return [...tabs, "Events", "History", "YAML"];
-}
-
-function NodeActions({ item }: { item: Obj }) {
-  const allowed = useCan("patch", NODES, "", item.metadata.name);
-  const evicting = useCan("create", PODS, "", "", "eviction");
-  const [progress, setProgress] = useState("");
-  const [work, setWork] = useState<AbortController | null>(null);
-  useEffect(() => () => work?.abort(), [work]);
-  if (!allowed) return null;
-  const cordoned = Boolean(item.spec?.unschedulable);
-  const start = async () => {
-    const controller = new AbortController();
-    setWork(controller);
-    setProgress("evicting its pods");
-    try {
-      await drain(item.metadata.name, setProgress, controller.signal);
-      setProgress("No pod is left that could leave.");
-    } catch (problem) {
-      setProgress(controller.signal.aborted ? "The drain was stopped; the node stays cordoned." : messageOf(problem));
-    } finally {
-      setWork(null);
-    }
-  };
-  return (
-    <>
-      {progress && <span role="status">{progress}</span>}
-      {work && (
-        <button type="button" onClick={() => work.abort()}>
-          Stop
-        </button>
-      )}
-      <Action run={() => cordon(item.metadata.name, !cordoned)}>{cordoned ? "Uncordon" : "Cordon"}</Action>
-      {evicting && !work && (
-        <Action run={start} confirm={`Evict all pods of ${item.metadata.name}, except those of DaemonSets?`}>
-          Drain
-        </Action>
-      )}
-    </>
-  );
 }
 
 function ShellTab({ item }: { item: Obj }) {

@@ -1,14 +1,14 @@
 /** The changes in a namespace or the whole cluster, and what differs between any two of their revisions. */
 
-import { useEffect, useState } from "preact/hooks";
-import { request } from "../api/http";
-import { useLatestRequest } from "../api/poll";
+import { useState } from "preact/hooks";
+import { readPages, useLoad, usePolled } from "../api/poll";
 import { ChangedFields } from "../parts/changes";
-import { Age, Link, Loading, Problem, messageOf, useLoaded } from "../parts/common";
+import { Age, Link, Loading, useLoaded } from "../parts/common";
 import { Search } from "../parts/search";
 import { addressOfPath, go, usePlace, withQuery } from "../router";
 
 const PAGE = 100;
+const REFRESH_MS = 5000;
 /** Changes between two revisions that are compared at most. */
 const COMPARED = 1000;
 
@@ -29,8 +29,8 @@ interface Page {
   next: number;
 }
 
-function read(query: Record<string, string | number | boolean>, send = request): Promise<Page> {
-  return send<Page>(`/podium/v1/timeline?${new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)]))}`);
+function buildPath(query: Record<string, string | number | boolean>): string {
+  return `/podium/v1/timeline?${new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)]))}`;
 }
 
 function titleOf(change: Change): string {
@@ -39,21 +39,15 @@ function titleOf(change: Change): string {
 
 export function Timeline() {
   const { query } = usePlace();
-  const [page, setPage] = useState<Page | null>(null);
-  const [error, setError] = useState("");
+  const [pageCount, setPageCount] = useState(1);
   const namespace = query.get("ns") ?? "";
   const components = query.get("components") === "true";
   const [from, to] = [Number(query.get("from")), Number(query.get("to"))];
-  const requestLatest = useLatestRequest();
-  const load = (before: number, newer: Change[]) =>
-    read({ namespace, components, before, limit: PAGE }, requestLatest).then(
-      (found) => (setPage({ changes: [...newer, ...found.changes], next: found.next }), setError("")),
-      (problem: unknown) => setError(messageOf(problem)),
-    );
-  useEffect(() => {
-    setPage(null);
-    void load(0, []);
-  }, [namespace, components]);
+  const path = buildPath({ namespace, components, limit: PAGE });
+  // The rows stand still while the user reads older changes or chooses revisions.
+  const intervalMs = pageCount > 1 || from || to ? undefined : REFRESH_MS;
+  const { value: pages, error, reload } = useLoad(path, () => readPages<Page>(path, pageCount), { version: String(pageCount), intervalMs });
+  const page = pages && { changes: pages.flatMap(({ changes }) => changes), next: pages.at(-1)!.next };
   const words = (query.get("q") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
   const shown = page?.changes.filter((one) => words.every((word) => `${titleOf(one)} ${one.namespace} ${one.by} ${one.verb}`.toLowerCase().includes(word)));
   const choice = (name: "from" | "to", chosen: number, { revision }: Change) => (
@@ -67,14 +61,13 @@ export function Timeline() {
         <label>
           <input type="checkbox" checked={components} onChange={(event) => go(withQuery({ components: event.currentTarget.checked ? "true" : "" }), true)} /> controllers and nodes too
         </label>
-        <button type="button" onClick={() => void load(0, [])}>
+        <button type="button" onClick={reload}>
           Refresh
         </button>
         <span class="quiet">Choose two revisions to compare them.</span>
       </div>
-      <Problem text={error} />
       {!shown ? (
-        !error && <Loading />
+        <Loading error={error} />
       ) : (
         <div class="grid timeline" tabIndex={0} role="region" aria-label="Changes">
           <table>
@@ -110,7 +103,7 @@ export function Timeline() {
         </div>
       )}
       {page && page.next > 0 && (
-        <button type="button" onClick={() => void load(page.next, page.changes)}>
+        <button type="button" onClick={() => setPageCount(pageCount + 1)}>
           Older changes
         </button>
       )}
@@ -122,15 +115,10 @@ export function Timeline() {
 /** Each object that was written after `from` and up to `to`, by whomever. Its values are shown on request. */
 function Between({ namespace, from, to }: { namespace: string; from: number; to: number }) {
   const Comparison = useLoaded(() => import("../parts/comparison"));
-  const [page, setPage] = useState<Page | null>(null);
-  const [error, setError] = useState("");
+  const { value: page, error } = usePolled<Page>(buildPath({ namespace, after: from, before: to + 1, limit: COMPARED }));
   const [open, setOpen] = useState("");
   const [revealed, setRevealed] = useState("");
-  useEffect(() => {
-    read({ namespace, after: from, before: to + 1, limit: COMPARED }).then(setPage, (problem: unknown) => setError(messageOf(problem)));
-  }, []);
-  if (error) return <Problem text={error} />;
-  if (!page || !Comparison) return <Loading />;
+  if (!page || !Comparison) return <Loading error={error} />;
   const objects = new Map<string, Change[]>();
   for (const one of page.changes) objects.set(one.path, [...(objects.get(one.path) ?? []), one]);
   return (

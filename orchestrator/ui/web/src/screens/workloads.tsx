@@ -34,8 +34,8 @@ const COLUMNS: GridColumn<Row>[] = [
     sort: ({ item }) => item.metadata.name,
     cell: ({ kind, item }) => <Link to={objectAddress(kind, item.metadata.namespace, item.metadata.name)}>{item.metadata.name}</Link>,
   },
-  { title: "Namespace", wide: true, sort: ({ item }) => item.metadata.namespace ?? "", cell: ({ item }) => item.metadata.namespace },
-  { title: "Kind", wide: true, sort: ({ kind }) => kind.kind, cell: ({ kind }) => kind.kind },
+  { title: "Namespace", wide: true, identifies: true, sort: ({ item }) => item.metadata.namespace ?? "", cell: ({ item }) => item.metadata.namespace },
+  { title: "Kind", wide: true, identifies: true, sort: ({ kind }) => kind.kind, cell: ({ kind }) => kind.kind },
   { title: "Ready", cell: ready },
   {
     title: "State",
