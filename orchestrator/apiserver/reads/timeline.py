@@ -10,10 +10,10 @@ from orchestrator.apiserver.frontend_messages import PastChange, ReadTimeline, T
 from orchestrator.apiserver.keys import resource_prefix, split_key
 from orchestrator.apiserver.reads.history import get_writer_and_cause, query_history
 from orchestrator.apiserver.reads.visibility import HistoryVisibility, fits_scope
-from orchestrator.apiserver.storage import StoreClient
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.client.protocol import Target, Verb
 from orchestrator.store.archive.protocol import RecorderRequest
-from orchestrator.store.protocol import CommittedChange, GetChangesUntil
+from orchestrator.store.protocol import CommittedChange, GetChangesUntil, GetKeyChanges
 
 MAX_CHANGES = 1_000
 MAX_SEARCHED = 20_000
@@ -73,9 +73,8 @@ async def read_timeline(
             is_allowed = await authorizer.prefetch_and_decide(request.identity, attributes) is not None
             if is_allowed and change.revision >= await visibility.find_first_revision(attributes):
                 by, _ = get_writer_and_cause(change)
-                changes.append(
-                    PastChange(change.revision, change.at / 1000, by, _get_change_verb(change), resource.kind, target)
-                )
+                verb = await _find_change_verb(storage, recorder, change)
+                changes.append(PastChange(change.revision, change.at / 1000, by, verb, resource.kind, target))
     return Timeline(changes, is_restricted=is_restricted)
 
 
@@ -89,5 +88,19 @@ def _matches_timeline_request(change: CommittedChange, request: ReadTimeline) ->
     return request.components or not (by in SERVER or by.startswith(COMPONENTS))
 
 
-def _get_change_verb(change: CommittedChange) -> str:
-    return "deleted" if change.deleted else "created" if change.value.create_revision == change.revision else "changed"
+async def _find_change_verb(
+    storage: StoreClient, recorder: Ref[RecorderRequest] | None, change: CommittedChange
+) -> str:
+    """The write that begins a graceful deletion counts as a deletion, as does the later removal."""
+    if change.deleted:
+        return "deleted"
+    if change.value.create_revision == change.revision:
+        return "created"
+    if not _is_terminating(change):
+        return "changed"
+    earlier = await query_history(storage.store, recorder, GetKeyChanges(change.value.key, change.revision, 1))
+    return "changed" if any(map(_is_terminating, earlier)) else "deleted"
+
+
+def _is_terminating(change: CommittedChange) -> bool:
+    return "deletionTimestamp" in to_encoded_object(change.value).decode_metadata()

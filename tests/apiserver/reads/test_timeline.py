@@ -9,6 +9,7 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.apiserver.frontend_messages import ReadTimeline
+from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.protocol import Identity
 from tests.apiserver.harness import ADMIN
 from tests.apiserver.reads.objects import ROLE, secret
@@ -39,6 +40,15 @@ async def test_changes_of_users_in_a_namespace_are_listed_newest_first(cluster: 
     users = await describe_changes(cluster, namespace="default", components=False)
     assert users == ["deleted ConfigMap a", "changed ConfigMap a", "created ConfigMap a"]
     assert "created ServiceAccount default" in await describe_changes(cluster, namespace="default")
+
+
+async def test_the_write_that_begins_a_graceful_deletion_is_a_deletion(cluster: Cluster) -> None:
+    held = config_map("a") | {"metadata": {"name": "a", "finalizers": ["example.com/hold"]}}
+    await cluster.apply(held)
+    await cluster.client.delete(CONFIGMAPS, "a", "default")
+    await cluster.apply(held | {"data": {"value": "1"}})
+    users = await describe_changes(cluster, namespace="default", components=False)
+    assert users == ["changed ConfigMap a", "deleted ConfigMap a", "created ConfigMap a"]
 
 
 async def test_pages_have_each_change_once(cluster: Cluster) -> None:
