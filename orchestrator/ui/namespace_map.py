@@ -80,6 +80,17 @@ def build_map(namespace: str, route_kinds: Sequence[Kind] = ()) -> Search[Object
     return {"nodes": list(graph.nodes.values()), "links": list(graph.links.values()), "unchecked": unchecked}
 
 
+def find_broken_links(subject: Subject, view: View) -> Search[list[RootCause]]:
+    """The causes of an object's broken references, so that the list of problems has what the map shows."""
+    causes: dict[str, RootCause] = {}
+    for reference in _iter_references(Member(subject, view, [view] if subject.kind == PODS else [])):
+        if reference.name and reference.check is not None and (cause := (yield from reference.check())):
+            target = Subject(reference.kind, subject.namespace, reference.name)
+            if (yield CheckMissing(target.kind, target.namespace, target.name)) is not FORBIDDEN:
+                causes.setdefault(target.title, msgspec.structs.replace(cause, culprit=target.title))
+    return list(causes.values())
+
+
 def _iter_members(snapshot: Snapshot, kinds: Sequence[Kind]) -> Iterator[Member]:
     for kind in kinds:
         for view in snapshot.list_views(kind):

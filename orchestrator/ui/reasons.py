@@ -30,6 +30,7 @@ from orchestrator.diagnostics.survey.problems import survey_cluster
 from orchestrator.diagnostics.traffic.address import find_address
 from orchestrator.diagnostics.traffic.connection import check_connections
 from orchestrator.ui.log_tail import LogReader
+from orchestrator.ui.namespace_map import find_broken_links
 from orchestrator.ui.pod_connection import Connector
 from orchestrator.ui.reads import perform_read, send_read
 
@@ -105,7 +106,8 @@ async def build_problems_response(
     read_log: LogReader | None = None,
 ) -> Object:
     """Everything that needs attention in ``namespace``, or in the whole cluster."""
-    return await perform_search(api, identity, survey_cluster(namespace), offloader, now, read_log)
+    survey = survey_cluster(namespace, find_broken_links)
+    return await perform_search(api, identity, survey, offloader, now, read_log)
 
 
 async def build_chain_response(

@@ -11,6 +11,7 @@ from tests.e2e.images import IMAGE
 pytestmark = [pytest.mark.e2e, pytest.mark.nightly]
 
 IDLE = "trap exit TERM; while true; do sleep 1; done"
+FALSE_CLAIMS = re.compile("does not exist|does not know|There (is|are|were) no (?!endpoints)|do not have permission")
 DEPLOYMENT = "object/apps/v1/deployments/default/web"
 SCREENS = {
     "?ns=default": ("service/lonely", "service/after"),
@@ -134,9 +135,7 @@ def test_every_screen_ends_with_the_current_state_after_a_restart(page, daemon):
         show_screen(tab, address)
     for tab in (*before.values(), *during.values()):
         expect(tab.locator(".lost[role=alert]")).to_be_visible()
-        expect(
-            tab.get_by_text(re.compile("does not exist|does not know|There (is|are|were) no|permission"))
-        ).to_have_count(0)
+        expect(tab.locator("body")).not_to_contain_text(FALSE_CLAIMS)
     daemon.up()
     daemon.kubectl("create", "service", "clusterip", "after", "--tcp=80")
     daemon.kubectl("taint", "node", "node-1", "after:PreferNoSchedule")

@@ -6,11 +6,11 @@ from orchestrator import Behaviour, Rule
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.ui import namespace_map
-from orchestrator.ui.reasons import perform_search
+from orchestrator.ui.reasons import build_problems_response, perform_search
 from tests.diagnostics.parts import MINUTELY_CRONJOB, MOUNT, object_
 from tests.diagnostics.situations import claim, job, pod, service, workload
 from tests.support.grants import BOB, build_binding, build_cluster_role
-from tests.ui.mistakes import build_application, build_autoscaler, build_ingress
+from tests.ui.mistakes import build_application, build_autoscaler, build_deployment, build_ingress
 
 TWO_SECRETS = "envFrom: [{secretRef: {name: first}}, {secretRef: {name: second}}]"
 
@@ -46,6 +46,21 @@ async def test_a_workload_stands_for_its_pods_and_revisions(cluster):
 async def test_every_broken_reference_is_reported_also_without_pods(cluster):
     graph = await read_map(cluster, workload(more="replicas: 0", container=TWO_SECRETS), service())
     assert list_targets(graph) == {"deployment/web": False, "secret/first": True, "secret/second": True}
+
+
+async def test_the_list_of_problems_names_each_broken_link_of_the_map_once(cluster):
+    await cluster.apply(object_("Secret", "gone"))
+    await read_map(cluster, build_deployment("running", "envFrom: [{secretRef: {name: gone}}]"))
+    await cluster.delete("secret/gone")
+    idle = build_deployment("idle", "envFrom: [{secretRef: {name: unused}}]", more="replicas: 0")
+    manifests = (workload(container=TWO_SECRETS), build_ingress("shop", "cart", "pay"), build_autoscaler("nobody"))
+    graph = await read_map(cluster, idle, *manifests)
+    survey = await build_problems_response(cluster._runtime.api, ADMIN_IDENTITY, now=cluster.system.clock.time())
+    sentences = [entry["sentence"] for entry in survey["problems"]] + survey["notes"]
+    names = [target.partition("/")[2] for target, is_broken in list_targets(graph).items() if is_broken]
+    assert sorted(names) == ["cart", "first", "gone", "nobody", "pay", "second", "unused"]
+    for name in names:
+        assert sum(f'"{name}"' in sentence or f"/{name}," in sentence for sentence in sentences) == 1, name
 
 
 async def test_only_the_workload_that_lacks_the_port_of_a_service_has_a_broken_link(cluster):

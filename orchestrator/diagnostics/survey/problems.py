@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Callable, Iterator
 from heapq import nlargest
 from itertools import islice
 
@@ -45,6 +46,9 @@ written ones."""
 MAX_ENTRIES = 50
 """A survey stops after this many entries of objects that have a problem or are starting."""
 
+FindBrokenLinks = Callable[[Subject, View], Search[list[RootCause]]]
+"""Checks the references of an object. The ``culprit`` of each cause is the object that is referred to."""
+
 
 class Entry(msgspec.Struct):
     subject: Subject
@@ -55,7 +59,7 @@ class Entry(msgspec.Struct):
     """The other objects that have the same root cause."""
 
 
-def survey_cluster(namespace: str = "") -> Search[Object]:
+def survey_cluster(namespace: str = "", find_broken_links: FindBrokenLinks | None = None) -> Search[Object]:
     """The response of ``/podium/v1/problems`` for ``namespace``, or for the whole cluster."""
     snapshot = Snapshot(namespace)
     yield from snapshot.load((kinds.NODES, *NAMESPACED_KINDS, *(() if namespace else CLUSTER_KINDS)))
@@ -86,14 +90,21 @@ def survey_cluster(namespace: str = "") -> Search[Object]:
             break
         checked += 1
         cause = yield from snapshot.run(explain_object(subject.kind, subject.name, subject.namespace, is_named=False))
+        view = snapshot.indexes[subject.kind].by_name[subject.namespace, subject.name]
+        links = (yield from snapshot.run(find_broken_links(subject, view))) if find_broken_links else []
+        links = [link for link in links if _adds_to(link, cause)]
         if cause is not None and cause.state is State.INTENDED:
             idle.append(subject)
-        elif cause is not None and cause.state is State.NOTE:
+            noted += [(subject, link) for link in links]
+            continue
+        if cause is not None and cause.state is State.NOTE:
             noted.append((subject, cause))
         elif cause is not None and cause.state is State.UNCHECKED:
             partly_checked.append(subject)
         elif cause is not None:
             _add_entry(entries, Entry(subject, cause, _find_culprit(snapshot, subject, cause)))
+        for link in links:
+            _add_entry(entries, Entry(subject, link, (subject.namespace, link.culprit)))
     unchecked = list(_describe_gaps(snapshot, entries))
     if partly_checked:
         names = format_names(subject.full_title for subject in partly_checked)
@@ -142,13 +153,22 @@ def _find_culprit(snapshot: Snapshot, subject: Subject, cause: RootCause) -> tup
     return "" if kind_name == "node" else subject.namespace, title
 
 
+def _adds_to(link: RootCause, diagnosis: RootCause | None) -> bool:
+    """Whether a broken link leads to an object that the diagnosis of its source does not name."""
+    if diagnosis is None:
+        return True
+    name = re.escape(link.culprit.partition("/")[2])
+    return link.culprit != diagnosis.culprit and not re.search(rf'["/]{name}(?![\w-]|\.\w)', diagnosis.sentence)
+
+
 def _add_entry(entries: list[Entry], new: Entry) -> None:
     for entry in entries:
         is_quoted = (
             entry.subject.namespace in ("", new.subject.namespace) and entry.cause.sentence in new.cause.sentence
         )
         if (entry.culprit == new.culprit or is_quoted) and entry.cause.state is new.cause.state:
-            entry.affected.append(new.subject)
+            if new.subject != entry.subject and new.subject not in entry.affected:
+                entry.affected.append(new.subject)
             return
     entries.append(new)
 
