@@ -16,7 +16,7 @@ from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cli import last_start
 from orchestrator.cli.background import launch_daemon, wait_for_starting_daemon
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
-from orchestrator.cli.clusters.files import check_not_partly_deleted
+from orchestrator.cli.clusters.files import check_not_partly_deleted, check_readable
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.join_options import choose_node_name, load_node_config, require_token
@@ -126,6 +126,7 @@ def run(options: argparse.Namespace) -> int:
 
     data_dir: Path = options.data_dir.expanduser().absolute()
     check_not_partly_deleted("podium join", data_dir)
+    check_readable("podium join", data_dir)
     contents = datadir.inspect_data_dir(data_dir)
     # The systemd unit of a node that has become a member still runs this command.
     if options.control_plane or (contents.kind is datadir.DataDirKind.MEMBER and not options.server):

@@ -21,7 +21,7 @@ from orchestrator.cli.background import (
 from orchestrator.cli.clusters import feature_options
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.clusters.contexts import connect_kubectl
-from orchestrator.cli.clusters.files import check_not_partly_deleted
+from orchestrator.cli.clusters.files import check_not_partly_deleted, check_readable
 from orchestrator.cli.container.detection import needs_container
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
@@ -142,6 +142,7 @@ def start_cluster(options: argparse.Namespace) -> int:
     options.data_dir = options.join or options.data_dir
     try:
         check_not_partly_deleted("podium up", select_data_dir(options))
+        check_readable("podium up", select_data_dir(options))
         options, config = resolve_start_options(options)
     except ConfigError as error:
         raise CommandError(f"podium up: {error}", code=2) from error

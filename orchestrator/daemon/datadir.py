@@ -260,7 +260,10 @@ def _classify_data_dir(data_dir: Path, *, has_member_dirs: bool) -> DataDirKind:
         return DataDirKind.SINGLE
     if has_member_dirs:
         return DataDirKind.GROUP
-    return DataDirKind.EXTERNAL if has_lost_log(data_dir) else DataDirKind.EMPTY
+    if has_lost_log(data_dir):
+        return DataDirKind.EXTERNAL
+    # With a kubeconfig, the log is in a folder that this user may not enter.
+    return DataDirKind.SINGLE if os.path.exists(data_dir / "kubeconfig") else DataDirKind.EMPTY
 
 
 def has_kept_pods(data_dir: Path) -> bool:
@@ -273,12 +276,12 @@ def has_kept_pods(data_dir: Path) -> bool:
 def has_lost_log(data_dir: Path) -> bool:
     """Whether a daemon has served from ``data_dir``, but the log is missing or empty.
 
-    SQLite would open an empty file as a new database.
+    SQLite would open an empty file as a new database. A log that cannot be examined is not lost.
     """
     try:
         has_log = os.path.getsize(data_dir / LOG_FILE) > 0
-    except OSError:
-        has_log = False
+    except OSError as error:
+        has_log = not isinstance(error, FileNotFoundError | NotADirectoryError)
     return os.path.exists(data_dir / "kubeconfig") and not has_log
 
 

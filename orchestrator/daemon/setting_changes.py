@@ -100,7 +100,7 @@ def _check_node_prefix(config: ClusterConfig, data_dir: Path) -> None:
 
 
 def _check_cluster_range(config: ClusterConfig, data_dir: Path) -> None:
-    """A member has the setting of its group. A restored directory has no record until its first start."""
+    """A member has the setting of its group."""
     path = data_dir / CLUSTER_RANGE_FILE
     current = path.read_text() if path.exists() else ""
     if current != config.cluster_cidr and (current or (data_dir / "nodes").exists()) and not config.member:

@@ -12,8 +12,9 @@ RECOVERY_SECONDS = 180
 IDLE_SECONDS = 60
 MAX_IDLE_CORES = 0.02
 NODE_PORT = 30080
-TRUE_WARNINGS = ("kubectl", "kubeconfig")
-"""The subjects of ``podium doctor`` about kubectl, which the user has not set up."""
+DATABASE_ID = 999
+TRUE_WARNINGS = ("kubectl", "kubeconfig", "limits")
+"""The subjects of ``podium doctor`` about kubectl, which the user has not set up, and about missing cgroups."""
 
 
 def build_server(name, **fields):
@@ -23,16 +24,26 @@ def build_server(name, **fields):
 
 
 def deploy_workloads(laptop):
-    """``web`` serves a claim, and ``client`` may reach it. No traffic may enter or leave ``isolated``."""
+    """``web`` serves a claim, and ``client`` may reach it. No traffic may enter or leave ``isolated``.
+
+    Like a database, ``client`` runs as a user of its own, and has a claim whose files no other user can read.
+    """
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
     policy = {"podSelector": {"matchLabels": {"app": "isolated"}}, "policyTypes": ["Ingress", "Egress"]}
     server = build_server("web", volumeMounts=[{"name": "data", "mountPath": "/www/data"}])
+    database = shell(
+        "docker",
+        "exec sleep 1000000",
+        securityContext={"runAsUser": DATABASE_ID, "runAsGroup": DATABASE_ID},
+        volumeMounts=[{"name": "data", "mountPath": "/database"}],
+    )
     laptop.apply(
         {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": claim},
         {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "deny"}, "spec": policy},
         deployment("web", server, volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]),
         service("web", type="NodePort", ports=[{"port": 80, "targetPort": "http", "nodePort": NODE_PORT}]),
-        pod("client", shell("docker", "exec sleep 1000000")),
+        {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "database"}, "spec": claim},
+        pod("client", database, volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "database"}}]),
         pod("isolated", build_server("isolated")),
     )
 
@@ -83,10 +94,13 @@ def check_old_addresses_are_blocked(laptop):
 
 
 def check_claim_has_data(laptop, lines):
-    """The claim has the numbers below ``lines``. The check appends the next number."""
-    script = f"touch /www/data/log; cat /www/data/log; echo {lines} >>/www/data/log"
-    found = run_in_pod(laptop, "deployment/web", script).split()
-    assert found == list(map(str, range(lines))), f"expected {lines} lines in the claim, found {found}"
+    """Each claim has the numbers below ``lines``. The check appends the next number."""
+    for name, folder in (("deployment/web", "/www/data"), ("client", "/database/private")):
+        script = f"umask 77; mkdir -p {folder}; cd {folder}; touch log; cat log; echo {lines} >>log"
+        found = run_in_pod(laptop, name, script).split()
+        assert found == list(map(str, range(lines))), f"expected {lines} lines in {folder}, found {found}"
+    owners = run_in_pod(laptop, "client", "cd /database; busybox stat -c %u:%g:%a private private/log").split()
+    assert owners == [f"{DATABASE_ID}:{DATABASE_ID}:{mode}" for mode in (700, 600)], f"the database has {owners}"
 
 
 def check_why_finds_no_problem(laptop):

@@ -1,8 +1,10 @@
 """Performs each event of ``plan.EVENTS``, and then what the manual asks of the user, which is at most ``podium up``."""
 
+import shutil
 import time
 
 from tests.e2e.ordinary import UID
+from tests.e2e.podman_machine import USE_OVERLAY
 from tests.laptop.machine import START_DOCKER
 
 SLEEP_SECONDS = 60
@@ -83,3 +85,28 @@ def prune(laptop, variant):
 
 def down_and_up(laptop, variant):
     laptop.run(f"podium down {'--keep-containers' if variant == 'keep-containers' else ''}; {UP}")
+
+
+def backup(laptop):
+    """Back up the running cluster, and check the archive as the guide says."""
+    laptop.run("""
+        podium backup create --volumes backup.tar.gz
+        podium backup restore --data-dir check backup.tar.gz
+        podium reset --yes --data-dir check
+        rm backup.tar.gz
+    """)
+
+
+def restore(laptop, variant):
+    """A new home directory has nothing of Podium, and on Podman no image or container either."""
+    laptop.run("podium backup create --volumes backup.tar.gz; podium delete service web; podium down")
+    if variant == "in-place":
+        laptop.run(f"podium backup restore --force backup.tar.gz; rm backup.tar.gz; {UP}")
+        return
+    laptop.power_off()
+    for name in (".podium", ".kube", ".config", ".local", ".cache"):
+        shutil.rmtree(laptop.user.home / name, ignore_errors=True)
+    laptop.boot()
+    laptop.run(USE_OVERLAY)
+    laptop.import_image()
+    laptop.run(f"podium backup restore backup.tar.gz; rm backup.tar.gz; {UP}")

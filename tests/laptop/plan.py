@@ -18,6 +18,8 @@ EVENTS = {
     "restart_engine": ["stop", "crash"],
     "prune": ["while-up", "while-down"],
     "down_and_up": ["stop-containers", "keep-containers"],
+    "backup": [""],
+    "restore": ["in-place", "new-home"],
 }
 """The variants of each event."""
 STEPS = 6

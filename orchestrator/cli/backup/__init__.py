@@ -5,6 +5,7 @@ In reading order:
 - ``create`` and ``restore`` (the two procedures), ``manifest`` (what an archive contains), ``errors``
 - ``state`` (a snapshot of the store, whether the cluster runs or not), ``settings`` (the options and their files),
   ``volumes`` (the local volumes of a machine), ``original`` (the members that still run after a restore)
+- ``owners`` (who owns restored files), ``attributes``, ``engine`` and ``engine_program`` (the files of other users)
 - ``packing`` and ``unpacking`` (the tar format), ``encryption`` (the age format)
 - ``folder`` (the interface of a destination), ``locations`` (directories, names and retention), ``s3``, ``locking``
 

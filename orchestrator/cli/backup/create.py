@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Generator
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 from typing import IO, NamedTuple
@@ -16,15 +17,15 @@ from orchestrator.cli.backup.errors import BackupError, print_warning
 from orchestrator.cli.backup.locations import delete_old_archives, format_archive_name, open_folder, split_location
 from orchestrator.cli.backup.locking import lock_data_dir
 from orchestrator.cli.backup.manifest import CLUSTER_PATHS, KEYS_DIRECTORY, MANIFEST_FILE, SNAPSHOT_FILE, Manifest
-from orchestrator.cli.backup.packing import compress_archive, pack_bytes, pack_open_file, pack_volume
+from orchestrator.cli.backup.packing import compress_archive, pack_bytes, pack_open_file
 from orchestrator.cli.backup.settings import ETCD_CONFIG_FILE, ClusterSettings, FileContents, load_settings, read_tree
 from orchestrator.cli.backup.state import list_member_nodes, save_state
-from orchestrator.cli.backup.volumes import list_uncovered_nodes, list_volumes
+from orchestrator.cli.backup.volumes import list_uncovered_nodes, list_volumes, open_volumes
+from orchestrator.cli.clusters.files import check_readable
 from orchestrator.cluster.backup_policy import RETENTION_WARNING
 from orchestrator.cluster.membership import NODE_NAMES_FILE
 from orchestrator.daemon.datadir import DataDirContents, DataDirKind, inspect_data_dir
 from orchestrator.daemon.joining.membership_file import read_membership
-from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
 from orchestrator.pki.errors import PkiError
 from orchestrator.pki.key_directory import KeyDirectory
 from orchestrator.version import __version__
@@ -55,8 +56,8 @@ def create_backup(
         name = name or format_archive_name(
             data_dir, now, rotated=keep is not None, encrypted=keys is not None, node=node
         )
-        with folder.open_writer(name, data_dir) as file:
-            members = _pack_node(contents, now, node) if node else _pack_cluster(contents, now, volumes=volumes)
+        members = _pack_node(contents, now, node) if node else _pack_cluster(contents, now, volumes=volumes)
+        with folder.open_writer(name, data_dir) as file, closing(members):
             chunks = compress_archive(members)
             if keys is None:
                 file.writelines(chunks)
@@ -72,6 +73,7 @@ def create_backup(
 
 
 def _inspect_cluster(data_dir: Path, *, volumes: bool) -> DataDirContents:
+    check_readable("podium backup create", data_dir)
     contents = inspect_data_dir(data_dir)
     if contents.kind is DataDirKind.NODE and not volumes:
         remedy = "back up the cluster on that machine, and this node's volumes with --volumes"
@@ -103,13 +105,14 @@ def _find_key_holder(contents: DataDirContents) -> Path | None:
     return next((folder for folder in contents.daemon_dirs if (folder / KEYS_DIRECTORY).is_dir()), None)
 
 
-def _pack_node(contents: DataDirContents, now: float, node: str) -> Iterator[bytes]:
-    manifest = Manifest(version=__version__, created=now, volumes=True, node=node)
-    yield from pack_bytes(MANIFEST_FILE, msgspec.json.encode(manifest))
-    yield from _pack_volumes(contents)
+def _pack_node(contents: DataDirContents, now: float, node: str) -> Generator[bytes, None, None]:
+    with open_volumes(contents, list_volumes(contents)) as (id_maps, members):
+        manifest = Manifest(version=__version__, created=now, volumes=True, node=node, id_maps=id_maps)
+        yield from pack_bytes(MANIFEST_FILE, msgspec.json.encode(manifest))
+        yield from members
 
 
-def _pack_cluster(contents: DataDirContents, now: float, *, volumes: bool) -> Iterator[bytes]:
+def _pack_cluster(contents: DataDirContents, now: float, *, volumes: bool) -> Generator[bytes, None, None]:
     settings = load_settings(contents)
     notes = _describe_differences(contents, settings)
     if settings.error:
@@ -118,23 +121,18 @@ def _pack_cluster(contents: DataDirContents, now: float, *, volumes: bool) -> It
     if uncovered_nodes:
         notes.append(f"the backup lacks volumes of {', '.join(uncovered_nodes)}")
         print_warning(f"{notes[-1]}; run `podium backup create --volumes` on each machine")
-    with snapshot:
-        manifest = Manifest(version=__version__, created=now, volumes=volumes, notes=notes)
+    with snapshot, open_volumes(contents, list_volumes(contents) if volumes else {}) as (id_maps, members):
+        manifest = Manifest(version=__version__, created=now, volumes=volumes, notes=notes, id_maps=id_maps)
         yield from pack_bytes(MANIFEST_FILE, msgspec.json.encode(manifest))
         yield from pack_open_file(SNAPSHOT_FILE, snapshot.fileno())
-    files = _read_cluster_files(contents)
-    if node_names:
-        files[NODE_NAMES_FILE] = "".join(f"{name}\n" for name in node_names).encode(), 0o644
-        settings = replace(settings, options=settings.options | {"nodes": len(node_names)})
-    for name, (data, mode) in sorted((files | settings.collect_files()).items()):
-        yield from pack_bytes(name, data, mode)
-    if volumes:
-        yield from _pack_volumes(contents)
-
-
-def _pack_volumes(contents: DataDirContents) -> Iterator[bytes]:
-    for name, directory in list_volumes(contents).items():
-        yield from pack_volume(f"{CLAIMS_DIRECTORY}/{name}", directory)
+        snapshot.close()
+        files = _read_cluster_files(contents)
+        if node_names:
+            files[NODE_NAMES_FILE] = "".join(f"{name}\n" for name in node_names).encode(), 0o644
+            settings = replace(settings, options=settings.options | {"nodes": len(node_names)})
+        for name, (data, mode) in sorted((files | settings.collect_files()).items()):
+            yield from pack_bytes(name, data, mode)
+        yield from members
 
 
 def _open_snapshot(

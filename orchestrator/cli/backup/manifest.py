@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import msgspec
 
+from orchestrator.cli.backup.attributes import IdMaps
 from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cluster.membership import NODE_NAMES_FILE
 from orchestrator.cluster.network.exposure import EXPOSURE_FILE
 from orchestrator.cluster.network.service_range import RANGE_FILE
-from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY
+from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, PODMAN_MARKER
 from orchestrator.daemon.runtime_choice import RUNTIME_FILE
+from orchestrator.daemon.setting_changes import CLUSTER_RANGE_FILE
 
 FORMAT = 1
 MANIFEST_FILE = "manifest.json"
@@ -22,8 +24,10 @@ CLUSTER_PATHS = (
     "seccomp",
     NODE_NAMES_FILE,
     RUNTIME_FILE,
+    PODMAN_MARKER,
     EXPOSURE_FILE,
     RANGE_FILE,
+    CLUSTER_RANGE_FILE,
     f"{NETWORK_DIRECTORY}/{RANGE_FILE}",
 )
 """The files and directories of a daemon's data directory that are archived as they are."""
@@ -41,6 +45,8 @@ class Manifest(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """How the restored cluster differs from the original, for the user."""
     node: str = ""
     """The joined node that wrote the archive. Such an archive has only volumes."""
+    id_maps: IdMaps | None = None
+    """The maps of the engine that read the volumes. With them, the archive has the owners that containers see."""
 
 
 class _FormatNumber(msgspec.Struct):

@@ -97,8 +97,7 @@ class _TreePacker:
         except OSError as error:
             if error.errno in VANISHED:
                 return
-            hint = "; run the backup as root" if isinstance(error, PermissionError) else ""
-            raise BackupError(f"cannot read {name}: {error.strerror}{hint}") from error
+            raise BackupError(f"cannot read {name}: {error.strerror}") from error
         try:
             yield from self._pack_open_entry(name, descriptor)
         finally:

@@ -12,22 +12,38 @@ import os
 import shutil
 import tempfile
 import time
+from collections.abc import Callable
 from contextlib import ExitStack
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 from msgspec.structs import replace
 
 from orchestrator.cli.backup.encryption import decrypt_file, is_encrypted
+from orchestrator.cli.backup.engine import VolumeEngine
 from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.backup.locations import open_folder, split_location, sync_directory
 from orchestrator.cli.backup.locking import lock_data_dir
 from orchestrator.cli.backup.manifest import SNAPSHOT_FILE, Manifest
 from orchestrator.cli.backup.original import OriginalCluster, check_original_members, read_original_cluster
+from orchestrator.cli.backup.owners import (
+    Owner,
+    choose_podman,
+    find_other_owner,
+    give_to_owner,
+    list_own_files,
+    restore_attributes,
+)
 from orchestrator.cli.backup.settings import load_settings
-from orchestrator.cli.backup.unpacking import unpack_archive
-from orchestrator.cli.backup.volumes import install_volumes, list_replaced_volumes
-from orchestrator.cli.clusters.files import CLUSTER_FILES, check_not_partly_deleted
+from orchestrator.cli.backup.unpacking import ExtractedVolumes, unpack_archive
+from orchestrator.cli.backup.volumes import (
+    install_volumes,
+    list_replaced_volumes,
+    move_directories,
+    remove_extracted_files,
+)
+from orchestrator.cli.clusters.files import CLUSTER_FILES, KIND_SETTINGS_FILE, check_not_partly_deleted
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.store.gateway import is_store_running
 from orchestrator.client.nodes.incarnation import RESTORE
@@ -40,7 +56,7 @@ from orchestrator.cluster.incarnation.record import (
     write_incarnation_record,
 )
 from orchestrator.cluster.network.service_range import DEFAULT_RANGE, RANGE_FILE
-from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY
+from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY, KIND_NAME_FILE, PODMAN_MARKER
 from orchestrator.daemon.api_port import PORT_FILE
 from orchestrator.daemon.datadir import (
     ADMIN_KUBECONFIG,
@@ -50,11 +66,14 @@ from orchestrator.daemon.datadir import (
     RESTORE_STAGING,
     RESTORED_SETTINGS,
     DataDirKind,
+    has_kept_pods,
     inspect_data_dir,
     read_process_id,
     read_record,
 )
 from orchestrator.daemon.log_file import LOG_FILES
+from orchestrator.daemon.runtime_choice import read_last_runtime
+from orchestrator.daemon.setting_changes import CLUSTER_RANGE_FILE
 from orchestrator.kubelet.pods.archive import ARCHIVE_DIRECTORY
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
@@ -74,6 +93,7 @@ KEPT_ENTRIES = (
     RESTORE_STAGING,
     CLAIMS_DIRECTORY,
     LAST_RUN_FILE,
+    *(KIND_NAME_FILE, KIND_SETTINGS_FILE),
     *("kubeconfig", ADMIN_KUBECONFIG, "kubeconfig-copies", PORT_FILE, CLUSTERS_DIRECTORY, *LOG_FILES),
 )
 """The entries of a data directory that stay in place, unless the archive has an entry of the same name.
@@ -94,26 +114,33 @@ def restore_backup(
 ) -> list[str]:
     """Returns the lines that tell the user about the result. Raises ``BackupError`` and ``OSError``."""
     staging, is_new = data_dir / RESTORE_STAGING, not data_dir.exists()
+    owner, new_folders = (
+        find_other_owner(data_dir),
+        [path for path in (data_dir, *data_dir.parents) if not path.exists()],
+    )
     create_private_directory(data_dir)
+    give_to_owner(new_folders, owner)
     with lock_data_dir(data_dir):
         force = force or inspect_data_dir(data_dir).kind is DataDirKind.RESTORING
         may_stay = volumes_only or inspect_data_dir(data_dir).kind is DataDirKind.NODE
         _check_target(data_dir, _list_obstacles(data_dir, []) if not may_stay else [], force=force)
-        _remove_staging(staging)
+        remove_extracted_files(staging, _find_engine(staging))
         staging.mkdir(0o700)
+        give_to_owner([staging], owner)
         try:
-            manifest = _unpack_backup(location, staging, key_file, s3_endpoint)
+            finish_volumes = partial(_finish_volumes, data_dir, owner, volumes_only=volumes_only)
+            manifest = _unpack_backup(location, staging, key_file, s3_endpoint, finish_volumes)
             if volumes_only or manifest.node:
                 if stop_members:
                     raise BackupError("--stop-members does not apply to a restore of volumes")
-                return _restore_volumes(staging, data_dir, manifest, force=force)
+                return _restore_volumes(staging, data_dir, manifest, owner, force=force)
             summary, original = _create_store(staging, manifest)
             _plan_restored_incarnation(data_dir, staging, original)
             obstacles = _list_obstacles(data_dir, os.listdir(staging))
             _check_target(data_dir, obstacles, force=force)
-            notes = _install_entries(staging, data_dir, obstacles)
+            notes = _install_entries(staging, data_dir, obstacles, owner)
         finally:
-            _remove_staging(staging)
+            remove_extracted_files(staging, _find_engine(staging))
             if is_new and not any(data_dir.iterdir()):
                 data_dir.rmdir()
     store_keys = load_settings(inspect_data_dir(data_dir)).store_key_file
@@ -131,7 +158,26 @@ def restore_backup(
     ]
 
 
-def _restore_volumes(staging: Path, data_dir: Path, manifest: Manifest, *, force: bool) -> list[str]:
+def _finish_volumes(data_dir: Path, owner: Owner | None, volumes: ExtractedVolumes, *, volumes_only: bool) -> None:
+    """Record in the staging directory which engine the cluster will use, and set the owners of its volumes."""
+    staging = volumes.root
+    runtime = read_last_runtime(staging)
+    if volumes_only or volumes.manifest.node:
+        runtime = read_last_runtime(data_dir) or runtime or "docker"  # A replacement machine has no runtime yet.
+    if choose_podman(staging, data_dir) or (volumes_only and (data_dir / PODMAN_MARKER).exists()):
+        (staging / PODMAN_MARKER).touch()
+    else:
+        (staging / PODMAN_MARKER).unlink(missing_ok=True)
+    restore_attributes(volumes, _find_engine(staging), has_containers=runtime == "docker", owner=owner)
+
+
+def _find_engine(staging: Path) -> VolumeEngine:
+    return VolumeEngine(is_podman=(staging / PODMAN_MARKER).exists())
+
+
+def _restore_volumes(
+    staging: Path, data_dir: Path, manifest: Manifest, owner: Owner | None, *, force: bool
+) -> list[str]:
     """Install only the volumes of the extracted archive. Returns the lines that tell the user about the result."""
     contents, replaced = inspect_data_dir(data_dir), list_replaced_volumes(staging, data_dir)
     if not manifest.volumes:
@@ -142,11 +188,11 @@ def _restore_volumes(staging: Path, data_dir: Path, manifest: Manifest, *, force
         raise BackupError(f"the volume {replaced[0]} exists; --force moves the volumes that the backup replaces aside")
     _check_target(data_dir, replaced, force=True)
     if replaced:
-        _remove_pods((data_dir,))
+        _remove_pods((data_dir,), owner)
     count, origin = len(list(staging.glob(f"{CLAIMS_DIRECTORY}/*"))), manifest.node and f" of the node {manifest.node}"
     timestamp = f"{datetime.fromtimestamp(manifest.created, UTC):%Y-%m-%dT%H:%M:%SZ}"
     summary = f"restored {count} volume{'s' * (count != 1)}{origin} from the backup of {timestamp} into {data_dir}"
-    return [summary, *install_volumes(staging, data_dir)]
+    return [summary, *install_volumes(staging, data_dir, _find_engine(staging), owner)]
 
 
 def compute_revision_bump(created: float, now: float) -> int:
@@ -175,7 +221,13 @@ def _check_target(data_dir: Path, obstacles: list[Path], *, force: bool) -> None
         raise BackupError(f"{mount_point} is a mount point and cannot be replaced; unmount it first")
 
 
-def _unpack_backup(location: str, staging: Path, key_file: Path | None, s3_endpoint: str) -> Manifest:
+def _unpack_backup(
+    location: str,
+    staging: Path,
+    key_file: Path | None,
+    s3_endpoint: str,
+    finish_volumes: Callable[[ExtractedVolumes], None],
+) -> Manifest:
     folder_location, name = split_location(location)
     if not name:
         raise BackupError(
@@ -187,7 +239,7 @@ def _unpack_backup(location: str, staging: Path, key_file: Path | None, s3_endpo
             encrypted, file = file, stack.enter_context(tempfile.TemporaryFile(dir=staging))
             decrypt_file(encrypted, file, key_file)
             file.seek(0)
-        return unpack_archive(file, staging)
+        return unpack_archive(file, staging, finish_volumes)
 
 
 def _create_store(staging: Path, manifest: Manifest) -> tuple[str, OriginalCluster]:
@@ -195,7 +247,8 @@ def _create_store(staging: Path, manifest: Manifest) -> tuple[str, OriginalClust
 
     Returns a summary, and the cluster that the snapshot was taken from.
     """
-    snapshot, key_file = staging / SNAPSHOT_FILE, load_settings(inspect_data_dir(staging)).store_key_file
+    snapshot, settings = staging / SNAPSHOT_FILE, load_settings(inspect_data_dir(staging))
+    key_file = settings.store_key_file
     if not snapshot.is_file() or (staging / LOG_FILE).exists():
         raise BackupError(f"the archive is not a backup: expected the state in {SNAPSHOT_FILE}")
     bump = compute_revision_bump(manifest.created, time.time())
@@ -208,6 +261,8 @@ def _create_store(staging: Path, manifest: Manifest) -> tuple[str, OriginalClust
     snapshot.unlink()
     if original.service_range not in ("", DEFAULT_RANGE) and not (staging / RANGE_FILE).exists():  # As for a group.
         write_private_file(staging / RANGE_FILE, f"{original.service_range}\n".encode(), mode=0o644)
+    if (pod_ranges := settings.document.get("clusterCIDR")) and not (staging / CLUSTER_RANGE_FILE).exists():
+        write_private_file(staging / CLUSTER_RANGE_FILE, str(pod_ranges).encode())
     return f"{summary.keys:,} keys, revision {summary.revision}", original
 
 
@@ -223,19 +278,21 @@ def _plan_restored_incarnation(data_dir: Path, staging: Path, original: Original
     )
 
 
-def _install_entries(staging: Path, data_dir: Path, obstacles: list[Path]) -> list[str]:
+def _install_entries(staging: Path, data_dir: Path, obstacles: list[Path], owner: Owner | None) -> list[str]:
     """Move ``obstacles`` aside and the entries of ``staging`` into place. Returns notes for the user."""
     notes, marker = [], data_dir / RESTORE_MARKER
     daemon_dirs = inspect_data_dir(data_dir).daemon_dirs
     if obstacles:
-        _remove_pods(daemon_dirs)
+        _remove_pods(daemon_dirs, owner)
         _copy_container_archives(daemon_dirs, staging)
+    give_to_owner(list_own_files(staging), owner)
     marker.touch()
     sync_directory(data_dir)
     if not (staging / CLAIMS_DIRECTORY).exists():
-        _gather_member_volumes(data_dir, daemon_dirs)
+        _gather_member_volumes(data_dir, daemon_dirs, _find_engine(staging), owner)
     if obstacles:
         aside = Path(tempfile.mkdtemp(prefix=f"replaced-{datetime.now(UTC):%Y%m%dT%H%M%SZ}-", dir=data_dir))
+        give_to_owner([aside], owner)
         for path in filter(os.path.lexists, obstacles):
             path.rename(aside / path.name)
         sync_directory(aside)
@@ -248,11 +305,15 @@ def _install_entries(staging: Path, data_dir: Path, obstacles: list[Path]) -> li
     return notes
 
 
-def _remove_pods(daemon_dirs: tuple[Path, ...]) -> None:
+def _remove_pods(daemon_dirs: tuple[Path, ...], owner: Owner | None) -> None:
     """End the pods that a killed daemon left running, because they would go on writing to their volumes."""
     try:
         for folder in daemon_dirs:
-            asyncio.run(remove_orphaned_pods(folder))
+            if owner is None or not (folder / PODMAN_MARKER).exists():
+                asyncio.run(remove_orphaned_pods(folder))
+            elif has_kept_pods(folder):  # Root's Podman does not see the containers of a user.
+                down = format_podium_command("down", folder)
+                raise BackupError(f"pods may still run in {folder}; its owner must run `{down}` first")
     except RuntimeFailure as failure:
         raise BackupError(f"cannot end the pods of the present cluster: {failure.message}") from failure
 
@@ -266,21 +327,13 @@ def _copy_container_archives(daemon_dirs: tuple[Path, ...], staging: Path) -> No
             shutil.copytree(archive, target, dirs_exist_ok=True)
 
 
-def _gather_member_volumes(data_dir: Path, daemon_dirs: tuple[Path, ...]) -> None:
+def _gather_member_volumes(
+    data_dir: Path, daemon_dirs: tuple[Path, ...], engine: VolumeEngine, owner: Owner | None
+) -> None:
     """Keep the volumes of a group in use: the restored cluster has one member, which looks in ``data_dir``."""
     target = data_dir / CLAIMS_DIRECTORY
     volumes = [path for folder in daemon_dirs if folder != data_dir for path in folder.glob(f"{CLAIMS_DIRECTORY}/*")]
     for path in sorted(volumes, key=lambda directory: not any(directory.glob("*"))):
-        create_private_directory(target)
         if not (target / path.name).exists():
-            path.rename(target / path.name)
-
-
-def _remove_staging(staging: Path) -> None:
-    """Delete the staging directory, in which the directories of volumes may be read-only."""
-    if staging.exists():
-        for parent, directories, _ in os.walk(staging):
-            for path in (Path(parent, name) for name in directories):
-                if not path.is_symlink():
-                    path.chmod(0o700)
-        shutil.rmtree(staging)
+            move_directories([path], target, data_dir, engine)
+            give_to_owner([target], owner)

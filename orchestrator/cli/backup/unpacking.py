@@ -12,21 +12,37 @@ import os
 import stat
 import tarfile
 import zlib
+from collections.abc import Callable
 from pathlib import Path
-from typing import IO, cast
+from typing import IO, NamedTuple, cast
 
-from orchestrator.cli.backup.errors import BackupError, print_warning
-from orchestrator.cli.backup.manifest import MANIFEST_FILE, Manifest, decode_manifest
+from orchestrator.cli.backup.attributes import FileAttributes, apply_attributes
+from orchestrator.cli.backup.errors import BackupError
+from orchestrator.cli.backup.manifest import MANIFEST_FILE, SNAPSHOT_FILE, Manifest, decode_manifest
 from orchestrator.cli.backup.packing import CHUNK_BYTES, XATTR_NAMES, XATTR_PREFIX, Extent
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
-from orchestrator.private_files import open_private_file
+from orchestrator.private_files import open_private_file, sync_directory
 
 GZIP_MAGIC = b"\x1f\x8b"
 MAX_MANIFEST_BYTES = 1 << 20
 ZERO_CHUNK = bytes(CHUNK_BYTES)
 
 
-def unpack_archive(source: IO[bytes], target: Path) -> Manifest:
+class ExtractedVolumes(NamedTuple):
+    """The files of volumes below ``root``, which do not have their attributes yet."""
+
+    root: Path
+    manifest: Manifest
+    entries: list[FileAttributes]
+    author: tuple[int, int]
+    """The user and the group that made the backup."""
+
+
+def unpack_archive(
+    source: IO[bytes],
+    target: Path,
+    finish_volumes: Callable[[ExtractedVolumes], None] = lambda files: apply_attributes(files.root, files.entries),
+) -> Manifest:
     """Extract and verify the whole archive. Raises ``BackupError``; the caller then removes ``target``."""
     if source.read(len(GZIP_MAGIC)) != GZIP_MAGIC:
         raise BackupError("the file is not a backup; `podium store snapshot restore` reads snapshots of the store")
@@ -40,9 +56,10 @@ def unpack_archive(source: IO[bytes], target: Path) -> Manifest:
             while chunk := stream.read(CHUNK_BYTES):  # gzip verifies its checksum at the end of the stream.
                 if any(chunk):
                     raise BackupError("the backup is damaged: it has an invalid header")
-            extractor.finish_directories()
+            extractor.sync_directories()
     except (EOFError, gzip.BadGzipFile, zlib.error, tarfile.TarError, ValueError, OverflowError) as error:
         raise BackupError(f"the backup is damaged or incomplete: {error}") from error
+    finish_volumes(ExtractedVolumes(target, manifest, extractor.volume_entries, extractor.author))
     return manifest
 
 
@@ -58,9 +75,10 @@ class _Extractor:
     def __init__(self, stream: gzip.GzipFile, target: Path) -> None:
         self._stream = stream
         self._target = target
-        self._directories: dict[str, tarfile.TarInfo | None] = {"": None}
-        """The directories created so far, each with its member if the archive has one."""
-        self._warnings: set[str] = set()
+        self._directories = {""}
+        """The directories created so far."""
+        self.volume_entries: list[FileAttributes] = []
+        self.author = 0, 0
 
     def extract_member(self, member: tarfile.TarInfo) -> None:
         name, path = member.name, self._target / member.name
@@ -71,24 +89,21 @@ class _Extractor:
             raise BackupError(f"the backup has {name!r} twice")
         if member.isdir():
             path.mkdir(0o700)
-            self._directories[name] = member
+            self._directories.add(name)
         elif member.isreg():
             self._write_file(member, path)
         elif _is_in_volume(name):
             self._create_special_file(member, path)
         else:
             raise BackupError(f"the backup has a link or special file outside the volumes: {name!r}")
+        if _is_volume_entry(name) and not member.islnk():
+            self.volume_entries.append(_read_attributes(member))
+        elif name == SNAPSHOT_FILE:
+            self.author = member.uid, member.gid
 
-    def finish_directories(self) -> None:
-        """Set the attributes of directories last, because they may be read-only, and make their entries durable."""
-        for name, member in reversed(self._directories.items()):
-            descriptor = os.open(self._target / name, os.O_RDONLY | os.O_DIRECTORY)
-            try:
-                if member is not None:
-                    self._apply_attributes(member, self._target / name)
-                os.fsync(descriptor)
-            finally:
-                os.close(descriptor)
+    def sync_directories(self) -> None:
+        for name in self._directories:
+            sync_directory(self._target / name)
 
     def _create_parents(self, name: str) -> None:
         parent = name.rpartition("/")[0]
@@ -97,7 +112,7 @@ class _Extractor:
             if os.path.lexists(self._target / parent):
                 raise BackupError(f"the backup has the unsafe path {name!r}, whose parent is not a directory")
             (self._target / parent).mkdir(0o700)
-            self._directories[parent] = None
+            self._directories.add(parent)
 
     def _write_file(self, member: tarfile.TarInfo, path: Path) -> None:
         extents = cast("list[Extent] | None", member.sparse)
@@ -113,20 +128,20 @@ class _Extractor:
                         file.seek(start)
                         file.write(chunk)
             file.truncate(member.size)
-            self._apply_attributes(member, path)
-            os.fsync(file.fileno())
+            if not _is_volume_entry(member.name):  # Keys and settings belong to the user who restores them.
+                os.chmod(path, member.mode & 0o777)
+                os.utime(path, (member.mtime, member.mtime))
+                os.fsync(file.fileno())
 
     def _create_special_file(self, member: tarfile.TarInfo, path: Path) -> None:
         if member.islnk():
             os.link(self._resolve_hard_link(member), path, follow_symlinks=False)
-            return
-        if member.issym():
+        elif member.issym():
             os.symlink(member.linkname, path)
         elif member.isfifo():
             os.mkfifo(path, 0o600)
         else:
             raise BackupError(f"the backup has the device {member.name!r}")
-        self._apply_attributes(member, path)
 
     def _resolve_hard_link(self, member: tarfile.TarInfo) -> Path:
         """The file that a hard link refers to, which must be an extracted file of the same volume."""
@@ -136,39 +151,17 @@ class _Extractor:
             raise BackupError(f"the backup has the unsafe link {member.name!r} to {link!r}")
         return path
 
-    def _apply_attributes(self, member: tarfile.TarInfo, path: Path) -> None:
-        """Set owner, mode and time. Keys and settings belong to the user who restores them."""
-        mode = stat.S_IMODE(member.mode)
-        is_volume_entry = member.name.startswith(f"{CLAIMS_DIRECTORY}/")
-        if not (is_volume_entry and self._change_owner(member, path)):
-            mode &= ~(stat.S_ISUID | stat.S_ISGID)
-        if not member.issym():
-            if is_volume_entry:
-                self._set_xattrs(member, path)
-            os.chmod(path, mode)
-        os.utime(path, (member.mtime, member.mtime), follow_symlinks=False)
 
-    def _change_owner(self, member: tarfile.TarInfo, path: Path) -> bool:
-        try:
-            os.chown(path, member.uid, member.gid, follow_symlinks=False)
-        except OSError as error:
-            self._warn_once(f"files of volumes do not get their owners ({error.strerror}); restore as root for that")
-            return False
-        return True
+def _read_attributes(member: tarfile.TarInfo) -> FileAttributes:
+    prefixes = tuple(XATTR_PREFIX + name for name in XATTR_NAMES)
+    xattrs = {
+        key.removeprefix(XATTR_PREFIX): text for key, text in member.pax_headers.items() if key.startswith(prefixes)
+    }
+    return FileAttributes(member.name, member.uid, member.gid, stat.S_IMODE(member.mode), member.mtime, xattrs)
 
-    def _set_xattrs(self, member: tarfile.TarInfo, path: Path) -> None:
-        for field, value in member.pax_headers.items():
-            name = field.removeprefix(XATTR_PREFIX)
-            if field.startswith(XATTR_PREFIX) and name.startswith(XATTR_NAMES):
-                try:
-                    os.setxattr(path, name, value.encode(errors="surrogateescape"))
-                except OSError as error:
-                    self._warn_once(f"files of volumes do not get their extended attributes ({error.strerror})")
 
-    def _warn_once(self, message: str) -> None:
-        if message not in self._warnings:
-            self._warnings.add(message)
-            print_warning(message)
+def _is_volume_entry(name: str) -> bool:
+    return name.startswith(f"{CLAIMS_DIRECTORY}/")
 
 
 def _is_in_volume(name: str) -> bool:

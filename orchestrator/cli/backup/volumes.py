@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import tempfile
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
+from itertools import chain
 from pathlib import Path
 
 from orchestrator.api.volumes import (
@@ -16,8 +19,14 @@ from orchestrator.api.volumes import (
 )
 from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.storage import to_encoded_object
+from orchestrator.cli.backup.attributes import IdMaps
+from orchestrator.cli.backup.engine import VolumeEngine
 from orchestrator.cli.backup.errors import BackupError
+from orchestrator.cli.backup.owners import Owner, give_to_owner
+from orchestrator.cli.backup.packing import pack_volume
+from orchestrator.cluster.owner_labels import PODMAN_MARKER
 from orchestrator.daemon.datadir import DataDirContents
+from orchestrator.daemon.runtime_choice import read_last_runtime
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
 from orchestrator.private_files import create_private_directory, sync_directory
 from orchestrator.store.backup import read_snapshot_values
@@ -43,6 +52,38 @@ def _is_volume(path: Path) -> bool:
     return path.is_dir() and not path.name.startswith(".") and path.name != "lost+found"
 
 
+@contextmanager
+def open_volumes(
+    contents: DataDirContents, volumes: dict[str, Path]
+) -> Iterator[tuple[IdMaps | None, Iterator[bytes]]]:
+    """Yield the maps for the manifest, and the members for ``volumes``.
+
+    An ordinary user reads the volumes through the cluster's engine. If that does not work, readable files are enough.
+    """
+    volumes = {f"{CLAIMS_DIRECTORY}/{name}": path for name, path in volumes.items()}
+    folders = [folder for folder in contents.daemon_dirs if read_last_runtime(folder) == "docker"]
+    remedy = "run the backup as root"
+    with ExitStack() as stack:
+        members = None
+        if volumes and folders and os.geteuid() != 0:
+            engine = VolumeEngine(is_podman=(folders[0] / PODMAN_MARKER).exists())
+            try:
+                members = stack.enter_context(engine.read_volumes(volumes, contents.path))
+            except (BackupError, OSError) as error:
+                remedy = f"make the engine work, which reads the files of other users ({error}), or {remedy}"
+        yield members or (None, _pack_readable_volumes(volumes, remedy))
+
+
+def _pack_readable_volumes(volumes: dict[str, Path], remedy: str) -> Iterator[bytes]:
+    try:
+        for name, directory in volumes.items():
+            yield from pack_volume(name, directory)
+    except BackupError as error:
+        if isinstance(error.__cause__, PermissionError):
+            raise BackupError(f"{error}; {remedy}") from error
+        raise
+
+
 def list_uncovered_nodes(snapshot: Path, volume_names: Collection[str]) -> list[str]:
     """The nodes that have a local volume in the snapshot's state whose directory is not among ``volume_names``."""
     nodes: set[str] = set()
@@ -62,34 +103,59 @@ def list_replaced_volumes(staging: Path, data_dir: Path) -> list[Path]:
     return [path for path in paths if os.path.lexists(path)]
 
 
-def install_volumes(staging: Path, data_dir: Path) -> list[str]:
+def install_volumes(staging: Path, data_dir: Path, engine: VolumeEngine, owner: Owner | None) -> list[str]:
     """Move the volumes of ``staging`` into place, and volumes of the same names aside. Other volumes stay.
 
     After a crash a volume is the old volume, the restored volume or missing. Returns notes for the user.
     """
     root, notes = data_dir / CLAIMS_DIRECTORY, []
     create_private_directory(root)
+    give_to_owner([root], owner)
     # The directory may be on another disk, so the volumes are copied there before any volume is replaced.
-    with tempfile.TemporaryDirectory(prefix=".restore-", dir=root) as scratch:
+    scratch = Path(tempfile.mkdtemp(prefix=".restore-", dir=root))
+    try:
         volumes = sorted(staging.glob(f"{CLAIMS_DIRECTORY}/*"))
         replaced = list_replaced_volumes(staging, data_dir)
-        _move_directories(volumes, Path(scratch))
+        move_directories(volumes, scratch, data_dir, engine)
         if replaced:
             aside = Path(tempfile.mkdtemp(prefix=f"replaced-{datetime.now(UTC):%Y%m%dT%H%M%SZ}-", dir=data_dir))
-            _move_directories(replaced, aside / CLAIMS_DIRECTORY)
+            move_directories(replaced, aside / CLAIMS_DIRECTORY, data_dir, engine)
+            give_to_owner([aside, aside / CLAIMS_DIRECTORY], owner)
             notes.append(f"the volumes that were there before are in {aside}; delete them when you no longer need them")
-        for path in volumes:
-            Path(scratch, path.name).rename(root / path.name)
+        move_directories([scratch / path.name for path in volumes], root, data_dir, engine)
+    finally:
+        remove_extracted_files(scratch, engine)
     sync_directory(root)
     return notes
 
 
-def _move_directories(paths: list[Path], target: Path) -> None:
+def move_directories(paths: list[Path], target: Path, data_dir: Path, engine: VolumeEngine) -> None:
     """Unlike ``shutil.move``, ``mv`` keeps owners, hard links and holes when it copies to another disk."""
     create_private_directory(target)
     for path in paths:
-        result = subprocess.run(["mv", "--", path, target], capture_output=True, text=True)
-        if result.returncode:
+        is_copy = target.stat().st_dev != path.parent.stat().st_dev
+        if os.geteuid() != 0 and (_has_other_owners(path) if is_copy else not os.access(path, os.W_OK)):
+            engine.move(path, target, data_dir)
+        elif (result := subprocess.run(["mv", "--", path, target], capture_output=True, text=True)).returncode:
             raise BackupError(f"cannot move {path} to {target}: {result.stderr.strip().splitlines()[0]}")
     if paths and target.stat().st_dev != paths[0].parent.stat().st_dev:
         os.sync()
+
+
+def _has_other_owners(folder: Path) -> bool:
+    statuses = (path.lstat() for path in chain([folder], folder.rglob("*")))
+    return any((status.st_uid, status.st_gid) != (os.geteuid(), os.getegid()) for status in statuses)
+
+
+def remove_extracted_files(folder: Path, engine: VolumeEngine) -> None:
+    """Delete a folder in which the directories of volumes may be read-only, or belong to other users."""
+    if not folder.exists():
+        return
+    try:
+        for parent, directories, _ in os.walk(folder):
+            for path in (Path(parent, name) for name in directories):
+                if not path.is_symlink():
+                    path.chmod(0o700)
+        shutil.rmtree(folder)
+    except PermissionError:
+        engine.remove_tree(folder)

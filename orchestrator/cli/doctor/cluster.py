@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.apiserver.bootstrap import misplaced_objects
+from orchestrator.cli.clusters.files import explain_unreadable_files
 from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, report_warning
 from orchestrator.cli.down import was_killed
 from orchestrator.cli.errors import CommandError
@@ -45,6 +46,9 @@ MAX_NAMED_OBJECTS = 10
 def check_cluster(data_dir: Path) -> Iterator[Finding]:
     if os.path.exists(data_dir) and not os.access(data_dir, os.R_OK | os.X_OK):
         return  # The check of the machine reports this.
+    if explanation := explain_unreadable_files(data_dir):
+        yield report_error("data directory", *explanation)
+        return
     contents = datadir.inspect_data_dir(data_dir)
     records = contents.find_running_daemons()
     if contents.kind is DataDirKind.RESTORING:

@@ -1,0 +1,122 @@
+"""An ordinary user backs up and restores PostgreSQL, whose files belong to another user, as the guide describes."""
+
+import subprocess
+import tarfile
+from io import BytesIO
+from pathlib import Path
+
+import pytest
+
+from tests.cli.backup.left_out import list_unknown_entries
+from tests.e2e.binaries import needs_program, skip_unavailable
+from tests.e2e.images import IMAGE
+from tests.e2e.releases import RELEASES, extract_release
+from tests.e2e.workloads import deployment
+from tests.laptop.machine import start_laptop
+
+pytestmark = [pytest.mark.e2e, pytest.mark.nightly, needs_program("podman"), needs_program("dockerd")]
+
+POSTGRES_ID = 999
+START = """
+[ -e /data/pg ] || initdb --auth trust --no-sync /data/pg
+exec postgres -D /data/pg -k /tmp -c dynamic_shared_memory_type=mmap
+"""
+LIST_FILES = "podium exec deployment/db -- busybox stat -c '%n %u:%g %a' /data /data/pg /data/pg/PG_VERSION"
+
+
+def build_postgres_archive():
+    """A root file system with the machine's PostgreSQL and busybox."""
+    if not (servers := sorted(Path("/usr/lib/postgresql").glob("*/bin/postgres"))):
+        skip_unavailable("no PostgreSQL (Debian: postgresql)")
+    folder, buffer = servers[-1].parent, BytesIO()
+    programs = [folder / name for name in ("postgres", "initdb", "psql")]
+    modules = [folder.parent / "lib" / name for name in ("plpgsql.so", "dict_snowball.so")]
+    words = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=True).stdout.split()
+    libraries = {word for word in words if word.startswith("/") and not word.endswith(":")}
+    with tarfile.open(fileobj=buffer, mode="w", dereference=True) as archive:
+        for path in (*programs, *modules, *libraries, f"/usr/share/postgresql/{folder.parent.name}"):
+            archive.add(path)
+        archive.add("/usr/share/zoneinfo/UTC")
+        for name in ("sh", "busybox"):
+            archive.add("/bin/busybox", f"bin/{name}")
+        temporary, users = tarfile.TarInfo("tmp"), tarfile.TarInfo("etc/passwd")
+        line = f"postgres:x:{POSTGRES_ID}:{POSTGRES_ID}::/tmp:/bin/sh\n".encode()
+        temporary.type, temporary.mode, users.size = tarfile.DIRTYPE, 0o1777, len(line)
+        archive.addfile(temporary)
+        archive.addfile(users, BytesIO(line))
+    return buffer.getvalue(), f"{folder}:/bin"
+
+
+def deploy(laptop, image, script, user):
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "100Mi"}}}
+    container = {
+        "name": "db",
+        "image": image,
+        "command": ["sh", "-ec", script],
+        "securityContext": {"runAsUser": user, "runAsGroup": user},
+        "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+    }
+    laptop.apply(
+        {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": claim},
+        deployment("db", container, volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]),
+    )
+
+
+def query(laptop, statement):
+    return laptop.wait(f"podium exec deployment/db -- psql -h /tmp -At -c '{statement}'").strip()
+
+
+def run_as_root(laptop, arguments):
+    environment = f"HOME=/run PYTHONPATH={laptop.user.environment['PYTHONPATH']}"
+    command = f"{environment} {laptop.user.python} -B -m orchestrator.cli.main {arguments} --data-dir {laptop.data_dir}"
+    return laptop.system.run(f"cd {laptop.user.home}; {command}")
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("engine", ["docker", "podman"])
+def test_a_database_has_every_row_after_each_kind_of_restore(engine):
+    with start_laptop(engine) as laptop:
+        archive, search_path = build_postgres_archive()
+        (laptop.user.home / "postgres.tar").write_bytes(archive)
+        laptop.run(f"{engine} import --change 'ENV PATH={search_path}' postgres.tar docker.io/library/postgres:local")
+        laptop.run("podium up --detach")
+        deploy(laptop, "postgres:local", START, POSTGRES_ID)
+        query(laptop, "create table numbers as select generate_series(1, 1000) as n")
+        files = laptop.run(LIST_FILES)
+        assert f"/data/pg {POSTGRES_ID}:{POSTGRES_ID} 700" in files
+        assert list_unknown_entries(laptop.data_dir) == []
+        laptop.run("mkdir backups; podium down; podium backup create --volumes backups/")
+
+        def check_and_damage():
+            laptop.run("podium up --detach")
+            assert query(laptop, "select count(*), sum(n) from numbers") == "1000|500500"
+            assert laptop.run(LIST_FILES) == files
+            query(laptop, "delete from numbers")
+            laptop.run("podium down --grace-period 1")
+
+        laptop.run("podium reset --yes; podium backup restore backups/*.tar.gz")
+        check_and_damage()
+        laptop.run("podium backup restore --force --volumes-only backups/*.tar.gz")
+        check_and_damage()
+        run_as_root(laptop, "backup restore --force backups/*.tar.gz")
+        check_and_damage()
+        laptop.run("podium reset --yes")
+        assert not list(laptop.data_dir.iterdir())
+
+
+@pytest.mark.timeout(600)
+def test_an_archive_that_the_last_release_made_on_podman_restores_there():
+    with start_laptop("podman") as laptop:
+        environment, release = laptop.user.environment, laptop.user.home / "release"
+        release.mkdir()
+        extract_release(RELEASES[-1], release)
+        subprocess.run([laptop.user.python, "-m", "compileall", "-q", release], check=True)
+        laptop.user.environment = environment | {"PYTHONPATH": f"{release}:{environment['PYTHONPATH']}"}
+        laptop.run("podium up --detach")
+        deploy(laptop, IMAGE, "[ -e /data/pg ] || { mkdir /data/pg; echo 15 >/data/pg/PG_VERSION; }; sleep 9999", 70)
+        files = laptop.wait(LIST_FILES)
+        laptop.run("podium backup create --volumes old.tar.gz; podium down --grace-period 1; podium reset --yes")
+        laptop.user.environment = environment
+        laptop.run("podium backup restore old.tar.gz; podium up --detach")
+        assert laptop.wait(LIST_FILES) == files
+        laptop.run("podium down --grace-period 1; podium reset --yes")
