@@ -14,6 +14,8 @@ from typing import BinaryIO
 
 FILE_MODE = 0o600
 DIRECTORY_MODE = 0o700
+MEMORY_DIRECTORY = "/dev/shm"
+LOW_SCRATCH_BYTES = 1 << 30
 
 
 def open_private_file(path: str | Path, flags: int) -> int:
@@ -25,6 +27,21 @@ def create_private_directory(path: Path) -> None:
     """Create a directory and its missing parents, all private. A directory that exists keeps its mode."""
     for directory in [*(parent for parent in reversed(path.parents) if not parent.exists()), path]:
         directory.mkdir(DIRECTORY_MODE, exist_ok=True)
+
+
+@contextmanager
+def create_scratch_directory(prefix: str) -> Iterator[Path]:
+    """Yield a temporary directory, which is in memory if the disk of temporary files is nearly full."""
+    import shutil
+    import tempfile
+
+    free_bytes: dict[str | None, int] = {None: 0}
+    with suppress(OSError):  # ``tempfile`` finds no directory if it cannot write a file.
+        free_bytes[None] = shutil.disk_usage(tempfile.gettempdir()).free
+    if free_bytes[None] < LOW_SCRATCH_BYTES and os.access(MEMORY_DIRECTORY, os.W_OK):
+        free_bytes[MEMORY_DIRECTORY] = shutil.disk_usage(MEMORY_DIRECTORY).free
+    with tempfile.TemporaryDirectory(prefix=prefix, dir=max(free_bytes, key=free_bytes.__getitem__)) as folder:
+        yield Path(folder)
 
 
 def restrict_to_owner(path: Path) -> bool:

@@ -318,6 +318,8 @@ class Store(Actor):
             raise Refused("busy", f"{MAX_WAITING} proposals wait for the disk: try again")
         if not self._check_room() and adds_data(proposal, self._state_machine.live):
             raise Refused("full", "the disk is full: free some space; objects can still be read and deleted")
+        if not self._has_room and self._disk and not self._disk.can_append():
+            raise Refused("full", "the disk is full: free some space; objects can still be read")
         if isinstance(proposal, Batch):
             proposal = Batch(intern_changes(proposal.changes), proposal.request_id)
         future: asyncio.Future[ApplyResult | ProposalFailure] = asyncio.get_running_loop().create_future()

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.cli.main import main
+from orchestrator.cli.service import PROXY_VARIABLES
 from tests.e2e.binaries import skip_unavailable
 
 
@@ -109,3 +110,18 @@ def test_systemd_accepts_the_unit(tmp_path: Path, capsys, scope: list[str]) -> N
         command, capture_output=True, text=True, env=os.environ | {"XDG_RUNTIME_DIR": str(tmp_path)}
     )
     assert (result.returncode, result.stderr) == (0, "")
+
+
+def test_proxy_variables_are_kept_in_a_private_file(unit_path: Path, monkeypatch, open_umask) -> None:
+    proxy_file = unit_path.with_suffix(".env")
+    monkeypatch.setenv("https_proxy", 'http://ann:a"$b@127.0.0.1:3128')
+    for _ in range(2):
+        assert main(["service", "install", "--user"]) == 0
+        assert f"EnvironmentFile={proxy_file}\n" in unit_path.read_text()
+        assert "3128" not in unit_path.read_text()
+        assert r'https_proxy="http://ann:a\"\$b@127.0.0.1:3128"' in proxy_file.read_text().splitlines()
+        assert proxy_file.stat().st_mode & 0o777 == 0o600
+        for name in PROXY_VARIABLES:
+            monkeypatch.delenv(name, raising=False)
+    assert main(["service", "uninstall", "--user"]) == 0
+    assert not proxy_file.exists()

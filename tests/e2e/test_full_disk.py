@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import subprocess
 from collections.abc import Iterator
@@ -81,3 +82,30 @@ def test_a_daemon_on_a_full_disk_stops_starts_reads_and_deletes(disk: Path, newe
     with pytest.raises(CommandFailed, match="is full"):
         daemon.up()
     assert not list(daemon.data_dir.glob("history/*.damaged"))
+
+
+def test_reads_and_backups_go_on_when_another_program_takes_the_reserve(
+    disk: Path, newest_kubectl: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("TMPDIR", str(disk))
+    daemon, content = Daemon(disk / "podium", "simulated", newest_kubectl), disk.parent / "content"
+    daemon.up()
+    try:
+        content.write_text(LARGE)
+        daemon.kubectl("create", "configmap", "large", f"--from-file={content}")
+        fill_disk(disk / "rest")
+        daemon.wait("the release of the reserve", lambda: not (daemon.data_dir / "store/reserve").exists())
+        fill_disk(disk / "more")
+
+        def rewrite_all() -> None:
+            for number in range(MAX_OBJECTS):
+                content.write_text(json.dumps({"data": {"content": f"{number:02}{LARGE[2:]}"}}))
+                daemon.kubectl("patch", "configmap", "large", f"--patch-file={content}")
+
+        with pytest.raises(CommandFailed, match="objects can still be read\n"):
+            rewrite_all()
+        assert daemon.json("get", "configmap", "large")["data"]["content"][:2] > "05"
+        daemon.podium("backup", "create", str(disk.parent / "backup.tar.gz"), "--data-dir", str(daemon.data_dir))
+    finally:
+        (disk / "rest").unlink(missing_ok=True)
+        daemon.down("--grace-period", "0")

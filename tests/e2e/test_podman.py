@@ -232,3 +232,25 @@ def test_after_a_power_cut_the_pods_follow_their_restart_policies_and_a_stuck_le
         machine.wait("podium status | grep 'earlier start is not removed (stuck: '")
         machine.run("podman rm foreign")
         machine.wait("podium status | grep 'earlier start' >/dev/null || echo gone")
+
+
+@pytest.mark.nightly
+def test_a_followed_log_has_every_line_across_rotations_and_an_ingress_shows_its_port():
+    with start_podman_machine() as machine:
+        (machine.user.home / "image.tar").write_bytes(build_busybox_archive())
+        (machine.user.home / "podium.yaml").write_text("kubelet: {containerLogMaxSize: 100Ki}")
+        machine.run(f"podman import --change 'ENV PATH=/bin' image.tar {USERS}; podium up -d --config podium.yaml")
+        script = "echo 0; until [ -e /go ]; do sleep 1; done; "
+        script += "for n in 0 1500 3000; do busybox seq $((n + 1)) $((n + 1500)); sleep 2; done"
+        machine.apply(CLAIM, build_pod("writer", USERS, "sh", "-c", script, restartPolicy="Never"))
+        machine.wait("podium logs writer")
+        machine.run("""
+            podium logs -f writer >followed &
+            until [ -s followed ]; do sleep 0.2; done; podium exec writer -- touch /go; wait $!
+        """)
+        assert machine.run("cat followed").split() == list(map(str, range(4501)))
+        assert len(machine.run("podium logs writer").split()) < 4500
+
+        machine.run("podium create ingress web --rule=/*=web:80")
+        address, port = machine.wait("podium get ingress web --no-headers | grep 127").split()[3:5]
+        assert "503" in machine.run(f"busybox wget -O- http://{address}:{port} 2>&1 || true")

@@ -57,9 +57,16 @@ def _build_ingress_row(obj: Object, now: float) -> list[Any]:
         spec.get("ingressClassName") or NONE,
         join_truncated(hosts) or "*",
         ",".join(balancer_addresses(obj.get("status") or {})),
-        "80, 443" if spec.get("tls") else "80",
+        ", ".join(map(str, _list_ingress_ports(obj.get("status") or {})[: 2 if spec.get("tls") else 1])),
         format_object_age(obj, now),
     ]
+
+
+def _list_ingress_ports(status: Object) -> list[int]:
+    """The HTTP port and the HTTPS port. Podium's router names them in the status if they are not the usual ones."""
+    entries = (status.get("loadBalancer") or {}).get("ingress") or [{}]
+    ports = [port.get("port", 0) for port in entries[0].get("ports") or ()]
+    return ports if len(ports) == 2 and ports != [443, 80] else [80, 443]
 
 
 def _build_ingress_class_row(obj: Object, now: float) -> list[Any]:

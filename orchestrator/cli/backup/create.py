@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tempfile
 import time
 from collections.abc import Generator
 from contextlib import closing
@@ -28,6 +27,7 @@ from orchestrator.daemon.datadir import DataDirContents, DataDirKind, inspect_da
 from orchestrator.daemon.joining.membership_file import read_membership
 from orchestrator.pki.errors import PkiError
 from orchestrator.pki.key_directory import KeyDirectory
+from orchestrator.private_files import create_scratch_directory
 from orchestrator.version import __version__
 
 
@@ -142,8 +142,8 @@ def _open_snapshot(
 
     The file has no name any more, so that a crash during a long backup leaves no unencrypted Secrets behind.
     """
-    with tempfile.TemporaryDirectory(prefix="podium-backup-") as scratch:
-        path = Path(scratch, SNAPSHOT_FILE)
+    with create_scratch_directory("podium-backup-") as scratch:
+        path = scratch / SNAPSHOT_FILE
         save_state(contents, settings, path)
         node_names = list_member_nodes(contents, path)
         uncovered_nodes = list_uncovered_nodes(path, list_volumes(contents)) if volumes else []

@@ -14,7 +14,7 @@ from orchestrator.cli.status_view import format_bytes
 from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES
 from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.cluster.network.service_range import read_stored_ranges
-from orchestrator.cluster.nodes.engine_advice import check_storage_driver
+from orchestrator.cluster.nodes.engine_advice import check_cgroup_controllers, check_storage_driver
 from orchestrator.cluster.nodes.engines import check_cri, check_docker, check_podman
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, PODMAN_MARKER
 from orchestrator.daemon import datadir
@@ -89,7 +89,7 @@ def _check_runtime(runtime: str, *, uses_podman: bool) -> Iterator[Finding]:
             yield report_warning("containerd", problem.reason, problem.remedy)
     elif docker_problem is None:
         yield report_ok(engine, success)
-        yield from _check_storage(DockerEngine(get_shared_service().address if engine == "Podman" else None))
+        yield from _check_engine_settings(DockerEngine(get_shared_service().address if engine == "Podman" else None))
     elif runtime == "docker":
         yield report_error(engine, docker_problem.reason, docker_problem.remedy)
     else:
@@ -104,7 +104,7 @@ def _check_runtime(runtime: str, *, uses_podman: bool) -> Iterator[Finding]:
             yield report_warning("process runtime", limits, remedy)
 
 
-def _check_storage(engine: DockerEngine) -> Iterator[Finding]:
+def _check_engine_settings(engine: DockerEngine) -> Iterator[Finding]:
     try:
         settings = asyncio.run(engine.fetch_settings())
     except RuntimeFailure as failure:
@@ -112,6 +112,11 @@ def _check_storage(engine: DockerEngine) -> Iterator[Finding]:
         return
     if warning := check_storage_driver(settings.storage_driver, is_podman=settings.is_podman):
         yield report_warning("image storage", *warning)
+    if warning := check_cgroup_controllers(settings.missing_controllers):
+        yield report_warning("limits", *warning)
+    if settings.is_rootless:
+        limits = "privileged pods have only this user's privileges, and hostNetwork pods reach no Services"
+        yield report_ok("privileges", f"the engine is rootless, so {limits}")
 
 
 def check_network_without_root(runtime: str, data_dir: Path) -> Iterator[Finding]:

@@ -14,7 +14,7 @@ from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.container.detection import needs_container
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_kubeconfig_export, format_podium_command
-from orchestrator.cli.service.unit import HEADER, format_unit
+from orchestrator.cli.service.unit import HEADER, format_environment_file, format_unit
 from orchestrator.cli.start_protection import check_dropped_options
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
@@ -26,6 +26,12 @@ from orchestrator.private_files import create_private_directory, write_private_f
 SYSTEM_UNIT_DIRECTORY = Path("/etc/systemd/system")
 INHERITED_VARIABLES = ("PATH", "DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "CONTAINER_RUNTIME_ENDPOINT")
 """The variables that select the daemon's programs and container engine. The unit gets their current values."""
+PROXY_VARIABLES = (
+    *("HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY", "https_proxy", "http_proxy", "no_proxy"),
+    *("SSL_CERT_FILE", "SSL_CERT_DIR"),
+)
+"""Their values go into a private file beside the unit, because the URL of a proxy can have a password."""
+PROXY_FILE_SUFFIX = ".env"
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -65,13 +71,18 @@ def run(options: argparse.Namespace) -> int:
     if "DOCKER_CONFIG" in environment:
         environment["DOCKER_CONFIG"] = os.path.abspath(environment["DOCKER_CONFIG"])
     command = [sys.executable, "-P", "-m", "orchestrator.cli.main", *daemon_arguments]
-    unit = format_unit(command, data_dir, environment, user=user)
+    proxy = {name: os.environ[name] for name in PROXY_VARIABLES if os.environ.get(name)}
+    proxy_file = path.with_suffix(PROXY_FILE_SUFFIX)
+    has_proxy = proxy or os.path.exists(proxy_file)  # sudo removes the variables, which must not end their use.
+    unit = format_unit(command, data_dir, environment, user=user, private_file=proxy_file if has_proxy else None)
     if options.print:
         print(unit, end="")
+        if proxy:
+            print(f"podium service: without --print, {proxy_file} gets {', '.join(proxy)}", file=sys.stderr)
     else:
         if config.encryption_keys and config.encryption_keys.exists() and data_dir.exists():
             record_key_file(data_dir, config.encryption_keys)  # The file may have been found in the working directory.
-        install_unit(path, unit, data_dir, user=user)
+        install_unit(path, unit, data_dir, proxy, user=user)
     return 0
 
 
@@ -109,7 +120,7 @@ def build_daemon_arguments(data_dir: Path | None, up_arguments: list[str]) -> tu
     return config, [verb, *start_arguments, "--data-dir", str(data_dir)]
 
 
-def install_unit(path: Path, unit: str, data_dir: Path, *, user: bool) -> None:
+def install_unit(path: Path, unit: str, data_dir: Path, proxy: dict[str, str], *, user: bool) -> None:
     """Write, enable and start the unit. A daemon that runs already hands its containers over."""
     check_unit_owner(path)
     mounts_line = next(line for line in unit.splitlines() if line.startswith("RequiresMountsFor="))
@@ -117,6 +128,9 @@ def install_unit(path: Path, unit: str, data_dir: Path, *, user: bool) -> None:
         raise CommandError(f"podium service: {path} runs another data directory; uninstall it or choose another --name")
     run_systemctl("daemon-reload", user=user)  # Without systemd, this fails before anything has changed.
     create_private_directory(path.parent)
+    proxy_file = path.with_suffix(PROXY_FILE_SUFFIX)
+    if proxy:
+        write_private_file(proxy_file, os.fsencode(format_environment_file(proxy)))
     write_private_file(path.resolve(), unit.encode(), mode=0o644)  # systemd shows every unit to all users.
     run_systemctl("daemon-reload", user=user)
     run_systemctl("enable", path.name, user=user)
@@ -126,6 +140,8 @@ def install_unit(path: Path, unit: str, data_dir: Path, *, user: bool) -> None:
     logs_command = format_podium_command("logs --daemon", data_dir)
     run_systemctl("restart", path.name, user=user, hint=f"; `{logs_command}` says why")
     print(f"installed and started {path}")
+    if proxy_file.exists():
+        print(f"it takes its proxy variables from {proxy_file}")
     if user:
         print("it runs while you are logged in; after `loginctl enable-linger` it starts at boot")
     print(f"next: {format_kubeconfig_export(data_dir / 'kubeconfig')} && kubectl get pods · {logs_command}")
@@ -138,6 +154,7 @@ def uninstall_unit(path: Path, *, user: bool) -> None:
     check_unit_owner(path)
     run_systemctl("disable", "--now", path.name, user=user)
     path.unlink()
+    path.with_suffix(PROXY_FILE_SUFFIX).unlink(missing_ok=True)
     run_systemctl("daemon-reload", user=user)
     print(f"removed {path} · containers keep running: `podium up` adopts them, `podium reset` deletes the cluster")
 

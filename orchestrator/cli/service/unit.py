@@ -43,17 +43,36 @@ USER_DEPENDENCIES = "After=docker.service"
 """A user's manager knows only the units of that user, such as a rootless Docker."""
 
 
-def format_unit(command: Sequence[str], data_dir: Path, environment: Mapping[str, str], *, user: bool) -> str:
-    """The unit that runs ``command``. ``user`` selects a unit for a user's own service manager."""
+def format_unit(
+    command: Sequence[str],
+    data_dir: Path,
+    environment: Mapping[str, str],
+    *,
+    user: bool,
+    private_file: Path | None = None,
+) -> str:
+    """The unit that runs ``command``. ``user`` selects a unit for a user's own service manager.
+
+    ``private_file`` has further variables, which other users must not see.
+    """
+    variables = [f"Environment={quote_value(f'{name}={value}')}" for name, value in environment.items()]
+    if private_file is not None:
+        variables.append(f"EnvironmentFile={str(private_file).replace('%', '%%')}")
     return TEMPLATE.format(
         header=HEADER,
         dependencies=USER_DEPENDENCIES if user else SYSTEM_DEPENDENCIES,
         data_dir=quote_value(str(data_dir)),
         # systemd expands variables in the arguments, but not in the program's path.
         command=" ".join(map(quote_value, [command[0], *(argument.replace("$", "$$") for argument in command[1:])])),
-        environment="\n".join(f"Environment={quote_value(f'{name}={value}')}" for name, value in environment.items()),
+        environment="\n".join(variables),
         target="default.target" if user else "multi-user.target",
     )
+
+
+def format_environment_file(environment: Mapping[str, str]) -> str:
+    """The text of an ``EnvironmentFile``, as systemd.exec(5) describes it."""
+    escaped = {name: re.sub(r'["\\`$]', r"\\\g<0>", value) for name, value in environment.items()}
+    return "".join(f'{name}="{value}"\n' for name, value in escaped.items())
 
 
 def quote_value(text: str) -> str:

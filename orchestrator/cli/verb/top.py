@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import argparse
 import sys
+import time
 from collections.abc import Mapping, Sequence
+from datetime import datetime
 from typing import Any
 
 from orchestrator.apimachinery.quantity import Quantity
@@ -15,10 +17,13 @@ from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.selection import add_selection_arguments
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.usage import build_metrics_path, format_usage, parse_usage
+from orchestrator.client.target import Target
 from orchestrator.terminal.table import format_table
 
 Object = dict[str, Any]
 SORT_COLUMNS = {"cpu": 0, "memory": 1}
+FIRST_SAMPLE_SECONDS = 45
+"""A container that has run for longer has missed several samples."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -86,10 +91,32 @@ def fetch_metrics(session: CommandSession, path: str, options: argparse.Namespac
             raise CommandError(
                 "the server does not serve metrics.k8s.io; the cluster needs a metrics server"
             ) from error
-        raise
-    if not metrics:
-        raise CommandError("no metrics yet; the first sample takes up to 15 s")
-    return metrics
+        if error.code != 404 or options.what.startswith("n") or not (pods := list_selected_pods(session, options)):
+            raise
+        raise CommandError(explain_missing_metrics(pods, time.time())) from error
+    if metrics:
+        return metrics
+    if options.what.startswith("n"):
+        raise CommandError("no metrics yet; the first sample of a ready node takes up to 15 s")
+    raise CommandError(explain_missing_metrics(list_selected_pods(session, options), time.time()))
+
+
+def list_selected_pods(session: CommandSession, options: argparse.Namespace) -> list[Object]:
+    fields = f"metadata.name={options.name}" if options.name else options.field_selector
+    path = Target("", "v1", "pods", session.namespace).path
+    pods = session.connection.get(path, {"labelSelector": options.label_selector, "fieldSelector": fields})
+    return pods.get("items") or []
+
+
+def explain_missing_metrics(pods: Sequence[Object], now: float) -> str:
+    statuses = (status for pod in pods for status in (pod.get("status") or {}).get("containerStatuses") or ())
+    starts = [((status.get("state") or {}).get("running") or {}).get("startedAt") for status in statuses]
+    if not any(starts):
+        return "no metrics yet, because no selected pod is running"
+    cause = "a rootless engine measures pods only with delegated cgroup v2, which `podium doctor` checks"
+    if now - min(datetime.fromisoformat(start).timestamp() for start in starts if start) > FIRST_SAMPLE_SECONDS:
+        return f"the nodes report no metrics for these pods; {cause}"
+    return f"no metrics so far; a first sample can take 15 s, and {cause}"
 
 
 def sort_rows(rows: list[tuple[list[str], tuple[int, int]]], sort_by: str) -> list[tuple[list[str], tuple[int, int]]]:

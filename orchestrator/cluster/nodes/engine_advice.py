@@ -6,7 +6,7 @@ import os
 import platform
 import shlex
 import shutil
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 
 from orchestrator.cluster.degradation import Degradation
@@ -54,6 +54,18 @@ def check_storage_driver(driver: str, *, is_podman: bool) -> Degradation | None:
         problem,
         "stop the cluster; run `podman system reset`, which deletes all your Podman images, containers and volumes; "
         f'then put the lines `[storage]` and `driver = "overlay"` into {folder}/containers/storage.conf',
+    )
+
+
+def check_cgroup_controllers(missing: Collection[str]) -> Degradation | None:
+    """A warning about the cgroup controllers that a rootless engine may not use."""
+    if not missing:
+        return None
+    limits = " and ".join({"cpu": "CPU"}.get(name, name) for name in missing)
+    metrics = ", and pods have no metrics for `top` and autoscalers" if "memory" in missing else ""
+    return Degradation(
+        f"the rootless engine may not use cgroups for {limits}, so those limits are not enforced{metrics}",
+        "if you need that, boot with cgroup v2 and set `Delegate=cpu memory pids` for systemd's user@.service",
     )
 
 

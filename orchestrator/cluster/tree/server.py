@@ -150,10 +150,10 @@ class ServerBranch:
         assert self._config.data_dir is not None
         # Imported late: only a data directory needs SQLite.
         from orchestrator.store.log.encryption import EncryptedLog, load_keys
-        from orchestrator.store.log.sqlite_log import SqliteLog
+        from orchestrator.store.log.sqlite_log import RESERVED_BYTES, SqliteLog
 
         keys = load_keys(self._config.encryption_keys) if self._config.encryption_keys else None
-        return EncryptedLog(SqliteLog(self._config.data_dir / "store" / "log.sqlite"), keys)
+        return EncryptedLog(SqliteLog(self._config.data_dir / "store" / "log.sqlite", room_bytes=RESERVED_BYTES), keys)
 
     async def _measure_usage(self) -> Usage:
         """A rate needs two samples, so virtual time must pass while a client waits for metrics."""

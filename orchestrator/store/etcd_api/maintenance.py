@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import tempfile
 from base64 import b64encode
 from collections.abc import Callable
 
@@ -12,6 +11,7 @@ import orjson
 
 from actors import Ref
 from orchestrator.http.http1_server import Http1Request
+from orchestrator.private_files import create_scratch_directory
 from orchestrator.store.etcd_api.kv import ASK_SECONDS
 from orchestrator.store.etcd_api.messages import MemberAddRequest, MemberRequest, MoveLeaderRequest, QuotaRequest
 from orchestrator.store.etcd_api.responses import Json, ResponseHeader, member_id, to_proto_json
@@ -120,7 +120,7 @@ class MaintenanceHandlers:
 
     async def stream_snapshot(self, request: Http1Request) -> None:
         """Streams the file that ``SaveSnapshot`` writes."""
-        with tempfile.TemporaryDirectory(prefix="podium-snapshot-") as folder:
+        with create_scratch_directory("podium-snapshot-") as folder:
             path = os.path.join(folder, "snapshot")
             saved: SnapshotReply = await self._store.ask(SaveSnapshot(path), SNAPSHOT_SECONDS)
             header, remaining = self._header.at_revision(saved.revision), saved.bytes

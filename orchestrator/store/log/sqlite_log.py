@@ -28,7 +28,7 @@ from orchestrator.store.log.file_lock import FileLock
 from orchestrator.store.log.interface import LogStatistics, RecoveredLog
 from orchestrator.store.log.schema import DRIVER_ERRORS, FORMAT, prepare_database, to_log_error
 from orchestrator.store.log.upgrade import snapshot_checksum
-from orchestrator.store.log.wal import WalTail, inspect_wal
+from orchestrator.store.log.wal import WalTail, allocate_wal, inspect_wal
 from orchestrator.store.log.watermark import Watermark
 from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
 
@@ -61,7 +61,8 @@ class SqliteLog:
     """A ``StoreLog`` in the file ``path``. Its directory is created if it does not exist.
 
     ``read_only``: nothing is appended, and the file stays unchanged, even in an older format. ``reserved_bytes``: the
-    initial size of the WAL (syncing a file that grows takes nearly twice as long).
+    initial size of the WAL (syncing a file that grows takes nearly twice as long). ``room_bytes``: the disk space that
+    is allocated for the WAL without writing it, so that appends go on when other programs fill the disk.
     """
 
     def __init__(
@@ -71,6 +72,7 @@ class SqliteLog:
         read_only: bool = False,
         checkpoint_idle_bytes: int = CHECKPOINT_IDLE_BYTES,
         reserved_bytes: int = 0,
+        room_bytes: int = 0,
         connect: Connect = connect,
     ) -> None:
         self.path = os.fspath(path)
@@ -79,6 +81,7 @@ class SqliteLog:
         self._read_only = read_only
         self._checkpoint_idle_bytes = checkpoint_idle_bytes
         self._reserved_bytes = reserved_bytes
+        self._room_bytes = room_bytes
         self._connect = connect
         self._lock = FileLock(self.path + ".lock")
         self._wal_lock = SqliteLock()
@@ -122,6 +125,8 @@ class SqliteLog:
                 raise LogCorrupt(self.path, "the log's end", expected, f"row {last} as the last")
             if self._reserved_bytes and not self._read_only:
                 await asyncio.to_thread(_preallocate_wal, self.path + "-wal", self._reserved_bytes)
+            if self._room_bytes and not self._read_only:
+                await asyncio.to_thread(allocate_wal, self.path + "-wal", self._room_bytes)
             return recovered
         except OSError as error:
             await self.close()

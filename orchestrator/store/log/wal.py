@@ -10,6 +10,9 @@ The checksum is described in SQLite's file format ("Checksum Algorithm"): for ea
 
 from __future__ import annotations
 
+import os
+import shutil
+from contextlib import suppress
 from struct import Struct
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -34,6 +37,29 @@ class WalTail(NamedTuple):
     """The number of complete transactions before the tail."""
     frames: int
     bytes: int
+
+
+def allocate_wal(path: str, size: int) -> None:
+    """Extends the WAL with zeros, which SQLite ignores. Takes at most half of the disk's free space."""
+    if hasattr(os, "posix_fallocate"):
+        with suppress(OSError), open(path, "r+b") as file:
+            limit = os.fstat(file.fileno()).st_size + shutil.disk_usage(path).free // 2
+            os.posix_fallocate(file.fileno(), 0, min(size, limit))
+
+
+def has_wal_room(path: str) -> bool:
+    """Whether the last quarter of the file is unused. The frames that are in use have the salts of the header."""
+    try:
+        with open(path, "rb") as file:
+            header = file.read(_HEADER.size)
+            if len(header) < _HEADER.size or not any(header):
+                return bool(header)
+            frame_bytes = FRAME_HEADER_BYTES + _HEADER.unpack(header)[2]
+            frame_count = os.fstat(file.fileno()).st_size // frame_bytes
+            file.seek(_HEADER.size + frame_count * 3 // 4 * frame_bytes)
+            return file.read(FRAME_HEADER_BYTES)[8:16] != header[16:24]
+    except OSError:
+        return False
 
 
 def inspect_wal(data: bytes | memoryview) -> WalTail:

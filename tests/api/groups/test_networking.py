@@ -1,11 +1,10 @@
 """Validation of the networking kinds, with the messages of Kubernetes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest
 
+from orchestrator.api.groups.networking import _build_ingress_row
 from tests.api.create_steps import simulate_create
 
 NETWORKING = "networking.k8s.io/v1"
@@ -170,3 +169,13 @@ def test_an_endpoint_slice(fields: dict[str, Any], text: str) -> None:
     body = {"metadata": {"name": "x"}, "addressType": "IPv4", "endpoints": [], **fields}
     (error,) = simulate_create(body, "discovery.k8s.io/v1", "EndpointSlice")[1]
     assert text in str(error)
+
+
+@pytest.mark.parametrize(
+    ("ports", "tls", "expected"),
+    [([], [], "80"), ([], [{}], "80, 443"), ([8080, 8443], [], "8080"), ([8080, 8443], [{}], "8080, 8443")],
+)
+def test_the_table_of_ingresses_shows_the_ports_of_the_status(ports, tls, expected):
+    entry = {"ip": "127.0.0.1", "ports": [{"port": port, "protocol": "TCP"} for port in ports]}
+    ingress = {"metadata": {"name": "web"}, "spec": {"tls": tls}, "status": {"loadBalancer": {"ingress": [entry]}}}
+    assert _build_ingress_row(ingress, 0)[3:5] == ["127.0.0.1", expected]

@@ -1,6 +1,6 @@
 from __future__ import annotations
 
-from orchestrator.cli.verb.top import build_node_rows, build_pod_rows
+from orchestrator.cli.verb.top import build_node_rows, build_pod_rows, explain_missing_metrics
 
 POD = {
     "metadata": {"name": "a", "namespace": "shop"},
@@ -35,3 +35,10 @@ def test_a_node_is_listed_with_its_usage_percentage() -> None:
     entry = {"metadata": {"name": "n"}, "usage": {"cpu": "500m", "memory": "1Gi"}}
     node = {"status": {"allocatable": {"cpu": "2", "memory": "4Gi"}}}
     assert build_node_rows([entry], {"n": node}, "")[1] == ["n", "500m", "25%", "1024Mi", "25%"]
+
+
+def test_only_a_young_container_may_still_get_its_first_sample():
+    pods = [{"status": {"containerStatuses": [{"state": {"running": {"startedAt": "1970-01-01T00:00:00Z"}}}]}}]
+    assert "first sample" in explain_missing_metrics(pods, 5)
+    assert explain_missing_metrics(pods, 60).startswith("the nodes report no metrics for these pods; a rootless engine")
+    assert "no selected pod is running" in explain_missing_metrics([{"status": {"phase": "Pending"}}], 60)

@@ -4,7 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.engine import ICC_OPTION, EngineSettings, parse_engine_settings
+from orchestrator.cluster.nodes.engine_advice import check_cgroup_controllers
+from orchestrator.kubelet.runtime.docker.engine import (
+    ICC_OPTION,
+    EngineSettings,
+    find_missing_controllers,
+    parse_engine_settings,
+)
 from orchestrator.kubelet.runtime.docker.parsing import parse_sandbox
 from tests.kubelet.runtime.builders import container, sandbox
 
@@ -41,3 +47,17 @@ def test_a_restarted_sandbox_is_not_ready(finished_at, ready) -> None:
         "State": {"Running": True, "FinishedAt": finished_at},
     }
     assert parse_sandbox(inspected).ready is ready
+
+
+@pytest.mark.parametrize(
+    ("version", "delegated", "text"),
+    [
+        ("1", ["cpu", "memory"], "for CPU and memory, so those limits are not enforced, and pods have no metrics"),
+        ("2", ["memory", "pids"], "for CPU, so those limits are not enforced."),
+        ("2", ["cpu", "memory"], ""),
+    ],
+)
+def test_a_rootless_engine_without_cgroups_gets_a_warning(version, delegated, text):
+    info = {"Rootless": True, "BuildahVersion": "1", "CgroupVersion": version, "CgroupDriver": "systemd"}
+    warning = check_cgroup_controllers(find_missing_controllers(info, {"cgroupControllers": delegated}))
+    assert text in warning.format_line() if text else warning is None

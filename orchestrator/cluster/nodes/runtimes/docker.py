@@ -14,7 +14,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
-from orchestrator.cluster.nodes.engine_advice import check_storage_driver
+from orchestrator.cluster.nodes.engine_advice import check_cgroup_controllers, check_storage_driver
 from orchestrator.cluster.nodes.engines import check_docker, find_cluster_engine
 from orchestrator.cluster.nodes.runtimes.host import HostNodeFactory, NodeRuntime, PodBridge
 from orchestrator.cluster.nodes.stopping import PodStopOptions
@@ -82,6 +82,8 @@ class DockerNodeFactory(HostNodeFactory):
             remedy = 'remove "icc": false and "bridge": "none" from the daemon.json of Docker'
             self._report_degradation("Docker's default network does not connect pods", remedy)
         if warning := check_storage_driver(settings.storage_driver, is_podman=settings.is_podman):
+            self.warnings.append(warning)
+        if warning := check_cgroup_controllers(settings.missing_controllers):
             self.warnings.append(warning)
         if settings.remaps_users:
             problem = "Docker remaps user IDs, so hostNetwork, fsGroup and volume files with private modes do not work"

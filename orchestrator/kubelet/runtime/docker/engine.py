@@ -54,6 +54,27 @@ class EngineSettings(NamedTuple):
     podman_bridge: str = ""
     storage_driver: str = ""
     is_podman: bool = False
+    is_rootless: bool = False
+    missing_controllers: tuple[str, ...] = ()
+    """The cgroup controllers that the engine may not use."""
+
+
+def is_rootless(info: Mapping[str, Any]) -> bool:
+    return bool(info.get("Rootless")) or "name=rootless" in (info.get("SecurityOptions") or ())
+
+
+def may_delegate_cgroups(info: Mapping[str, Any]) -> bool:
+    return info.get("CgroupVersion") == "2" and info.get("CgroupDriver") == "systemd"
+
+
+def find_missing_controllers(info: Mapping[str, Any], podman_host: Mapping[str, Any]) -> tuple[str, ...]:
+    """The cgroup controllers that the machine has not delegated to a rootless engine."""
+    if not is_rootless(info):
+        return ()
+    delegated = [name for name, key in (("cpu", "CpuCfsQuota"), ("memory", "MemoryLimit")) if info.get(key)]
+    if "BuildahVersion" in info:
+        delegated = podman_host.get("cgroupControllers") or []
+    return tuple(name for name in ("cpu", "memory") if not (may_delegate_cgroups(info) and name in delegated))
 
 
 def parse_engine_settings(info: Mapping[str, Any], networks: list[dict[str, Any]]) -> EngineSettings:
@@ -64,6 +85,7 @@ def parse_engine_settings(info: Mapping[str, Any], networks: list[dict[str, Any]
         remaps_users="name=userns" in (info.get("SecurityOptions") or ()),
         storage_driver=info.get("Driver", ""),
         is_podman="BuildahVersion" in info,
+        is_rootless=is_rootless(info),
     )
 
 
@@ -177,10 +199,10 @@ class DockerEngine:
                         deadline.reschedule(asyncio.get_running_loop().time() + PODMAN_INFO_SECONDS)
                     info = await docker.system.info()
                     settings = parse_engine_settings(info, await request_json(docker, "networks"))
-                    if not settings.is_podman:
-                        return settings
-                    backend = (await self.fetch_podman_host(docker)).get("networkBackend", "cni")
-                    return settings._replace(podman_bridge=PODMAN_BRIDGES.get(backend, ""))
+                    host = await self.fetch_podman_host(docker) if settings.is_podman else {}
+                    bridge = PODMAN_BRIDGES.get(host.get("networkBackend", "cni"), "") if settings.is_podman else ""
+                    missing = find_missing_controllers(info, host)
+                    return settings._replace(podman_bridge=bridge, missing_controllers=missing)
         finally:
             await disconnect(docker)
 

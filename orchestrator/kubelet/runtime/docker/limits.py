@@ -9,7 +9,13 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.kubelet.runtime.docker.engine import request_json, translate_engine_errors
+from orchestrator.kubelet.runtime.docker.engine import (
+    find_missing_controllers,
+    is_rootless,
+    may_delegate_cgroups,
+    request_json,
+    translate_engine_errors,
+)
 from orchestrator.kubelet.runtime.docker.tool import is_local_container_process, run_tool
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
@@ -55,21 +61,13 @@ def raise_open_files(limits: str) -> list[dict[str, Any]]:
     return [{"Name": "nofile", "Soft": min(int(match[2]), MAX_OPEN_FILES), "Hard": int(match[2])}]
 
 
-def is_rootless(engine_info: Mapping[str, Any]) -> bool:
-    return bool(engine_info.get("Rootless")) or "name=rootless" in (engine_info.get("SecurityOptions") or ())
-
-
 async def list_missing_controllers(docker: aiodocker.Docker, engine_info: Mapping[str, Any]) -> list[str]:
     """The cgroup controllers that the machine has not delegated to a rootless engine. Raises ``RuntimeFailure``."""
-    if not is_rootless(engine_info):
-        return []
-    if engine_info.get("CgroupVersion") != "2" or engine_info.get("CgroupDriver") != "systemd":
-        return list(CONTROLLER_SETTINGS)
-    if "BuildahVersion" not in engine_info:
-        return [name for name, key in (("cpu", "CpuCfsQuota"), ("memory", "MemoryLimit")) if not engine_info.get(key)]
-    with translate_engine_errors("EngineFailed"):
-        delegated = (await request_json(docker, "libpod/info"))["host"].get("cgroupControllers") or ()
-    return [name for name in CONTROLLER_SETTINGS if name not in delegated]
+    podman_host: Mapping[str, Any] = {}
+    if "BuildahVersion" in engine_info and is_rootless(engine_info) and may_delegate_cgroups(engine_info):
+        with translate_engine_errors("EngineFailed"):
+            podman_host = (await request_json(docker, "libpod/info"))["host"]
+    return list(find_missing_controllers(engine_info, podman_host))
 
 
 def restrict_to_rootless(host: Mapping[str, Any], missing_controllers: Collection[str]) -> dict[str, Any]:

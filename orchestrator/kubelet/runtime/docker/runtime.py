@@ -30,6 +30,7 @@ from orchestrator.kubelet.runtime.docker.containerd_check import ContainerdMonit
 from orchestrator.kubelet.runtime.docker.engine import (
     DockerEngine,
     disconnect,
+    is_rootless,
     open_request,
     request_json,
     translate_engine_errors,
@@ -254,7 +255,7 @@ class DockerRuntime:
         self.support = build_support(
             self._missing_controllers,
             limits_pods=self._limits_pods,
-            is_rootless=limits.is_rootless(info),
+            is_rootless=is_rootless(info),
             may_mount=os.geteuid() == 0,
         ).lift_refusals(CLAIM_FIELDS if supports_cdi(info) else ())
         return parsing.parse_machine_info(info, (await asyncio.to_thread(shutil.disk_usage, "/")).total)
@@ -425,7 +426,7 @@ class DockerRuntime:
 
     @property
     def is_unprivileged(self) -> bool:
-        return self._shares_files and limits.is_rootless(self._info)
+        return self._shares_files and is_rootless(self._info)
 
     async def create_path(self, parent: Path, path: Path, mode: int, *, is_file: bool) -> bool:
         return self._shares_files and await create_path(self._docker_client, parent, path, mode, is_file=is_file)
@@ -477,7 +478,7 @@ class DockerRuntime:
             podman_defaults.override_defaults(spec, config, sandbox, image.get("Config") or {})
         else:
             spec["HostConfig"]["Ulimits"] = await self._open_files.build_ulimits(self._docker_client, sandbox)
-        if limits.is_rootless(self._info):
+        if is_rootless(self._info):
             spec["HostConfig"] = limits.restrict_to_rootless(spec["HostConfig"], self._missing_controllers)
         spec["HostConfig"] = await self._privileges.restrict_host_config(self._docker_client, spec["HostConfig"])
         name = specification.engine_container_name(config.name, names, config.attempt)

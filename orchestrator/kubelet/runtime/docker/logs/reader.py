@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -18,6 +18,7 @@ from orchestrator.kubelet.runtime.docker.logs.entries import (
     count_tail_entries,
     format_cri_lines,
 )
+from orchestrator.kubelet.runtime.docker.logs.podman_file import PodmanLogFile, follow_log_file
 from orchestrator.kubelet.runtime.docker.logs.position import FollowPosition
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions
@@ -54,7 +55,7 @@ async def read_log(
         inspected = await docker.containers.container(container_id).show()
         log = _LogReader(docker, container_id, options, tty=bool(inspected["Config"]["Tty"]), is_podman=is_podman)
         lines, remaining = LineJoiner(), options.limit_bytes
-        async with contextlib.aclosing(log.read_batches()) as batches:
+        async with contextlib.aclosing(log.read_batches(inspected)) as batches:
             async for batch in batches:
                 if not (data := b"".join(map(lines.format_entry, batch))):
                     continue
@@ -82,6 +83,14 @@ async def fetch_cri_lines(
     return lines
 
 
+def _open_podman_file(inspected: Mapping[str, Any]) -> PodmanLogFile | None:
+    """None if the engine is on another machine, or belongs to another user."""
+    try:
+        return PodmanLogFile(inspected["LogPath"])
+    except (KeyError, OSError):
+        return None
+
+
 class _LogReader:
     def __init__(
         self, docker: aiodocker.Docker, container_id: str, options: LogOptions, *, tty: bool, is_podman: bool
@@ -95,25 +104,36 @@ class _LogReader:
         self._path = f"{'libpod/' if is_podman else ''}containers/{container_id}/logs"
         self._is_unframed = tty and not is_podman
 
-    async def read_batches(self) -> AsyncGenerator[list[LogEntry], None]:
+    async def read_batches(self, inspected: Mapping[str, Any]) -> AsyncGenerator[list[LogEntry], None]:
         options = self._options
-        tail_entries = None if options.tail_lines is None else await self._fetch_tail(options.tail_lines)
         if options.follow:
-            # The parameter ``tail`` counts whole lines on Podman, and entries on Docker.
-            tail = options.tail_lines if self._is_podman or tail_entries is None else len(tail_entries)
-            async with contextlib.aclosing(self._follow_entries("all" if tail is None else str(tail))) as batches:
+            async with contextlib.aclosing(self._follow_log(inspected)) as batches:
                 async for batch in batches:
                     yield [
                         entry if options.timestamps else LogEntry(entry.stream, b"", entry.text)
                         for entry in batch
                         if options.stream != ("Stderr" if entry.stream == STDOUT else "Stdout")
                     ]
-        elif tail_entries is None:
+        elif options.tail_lines is None:
             async with contextlib.aclosing(self.stream_entries("all", options)) as batches:
                 async for batch in batches:
                     yield batch
         else:
-            yield tail_entries
+            yield await self._fetch_tail(options.tail_lines)
+
+    async def _follow_log(self, inspected: Mapping[str, Any]) -> AsyncGenerator[list[LogEntry], None]:
+        with contextlib.ExitStack() as stack:
+            if self._is_podman and (file := await asyncio.to_thread(_open_podman_file, inspected)):
+                stack.callback(file.close)
+                batches = follow_log_file(file, self._options, self._has_ended)
+            else:
+                tail = self._options.tail_lines
+                if tail is not None and not self._is_podman:  # Podman counts whole lines, and Docker counts entries.
+                    tail = len(await self._fetch_tail(tail))
+                batches = self._follow_entries("all" if tail is None else str(tail))
+            async with contextlib.aclosing(batches):
+                async for batch in batches:
+                    yield batch
 
     async def _follow_entries(self, tail: str) -> AsyncGenerator[list[LogEntry], None]:
         """The entries of both streams, with timestamps.
