@@ -415,7 +415,7 @@ class LeaseList(Ask[list[int]], wire_name="orchestrator.store.protocol.LeaseList
 class SetQuota(Ask[None], wire_name="orchestrator.store.protocol.SetQuota"):
     """Sets the maximum size of keys and their history in bytes (0: no limit).
 
-    At the limit puts fail with ``ChangeOutcome.NO_SPACE``. Deletes and compaction are accepted, and make room.
+    At the limit puts fail with ``ChangeOutcome.NO_SPACE``. Deletes are accepted, and make room at once.
     """
 
     quota_bytes: int

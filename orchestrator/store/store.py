@@ -162,8 +162,8 @@ class Store(Actor):
         self._replica = Replica(log, group.settings if group else SINGLE_MEMBER, self._send_to_member)
         self._check_seconds = retention.check_seconds
         self._compaction_planner = CompactionPlanner(retention)
-        # Whether a compaction was proposed and not answered yet.
-        self._compacting = False
+        # The number of compactions that were proposed and not answered yet, and the revision of the last one.
+        self._compactions = self._compaction_revision = 0
         self._name = member
         self._watches = WatchRegistry(send_to_mailbox, self._schedule_resend, stamps)
         self._wake = asyncio.Event()
@@ -326,6 +326,8 @@ class Store(Actor):
         command = to_command(proposal, self._now_milliseconds())
         if self._disk and isinstance(proposal, Batch) and all(map(self._disk.is_heartbeat, proposal.changes)):
             self._deferring_log.allow_deferral(command)
+        if self._state_machine.quota_bytes:
+            self._propose_compaction_step()
         self._member.propose(command, future_callback(future))
         self._wake.set()
         return self.context.later(await_proposal_reply(future))
@@ -469,17 +471,21 @@ class Store(Actor):
             self._compaction_timer.stop_if_paused()  # The next commit restarts the timer.
 
     def _propose_compaction_step(self) -> None:
-        if self._compacting or not self._member.is_leader:
+        """At the quota, a step does not wait for the previous one, so that it precedes the next write in the log."""
+        machine = self._state_machine
+        if (self._compactions and not machine.is_over_quota) or not self._member.is_leader:
             return
-        if revision := self._compaction_planner.next_compaction_revision(self._state_machine.history):
-            self._compacting = True
+        revision = self._compaction_planner.next_compaction_revision(machine.history, machine.quota_bytes)
+        if revision > (self._compaction_revision if self._compactions else 0):
+            self._compactions += 1
+            self._compaction_revision = revision
             command = CompactCommand(self._now_milliseconds(), revision)
             self._deferring_log.allow_deferral(command)
             self._member.propose(command, self._on_compacted)
             self._wake.set()
 
     def _on_compacted(self, _: ApplyResult | ProposalFailure) -> None:
-        self._compacting = False
+        self._compactions -= 1
 
     # The group
 

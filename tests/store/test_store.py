@@ -129,3 +129,12 @@ async def test_undecodable_member_frames_are_logged_less_and_less_often() -> Non
                 await store.tell(FromMember(b""))
             await store.ask(StoreStatus())
     assert [line["times"] for line in logs if line["event"] == "a member is not understood"] == [1, 2, 4]
+
+
+async def test_a_deletion_makes_room_in_the_quota_for_the_next_write() -> None:
+    async with System() as system:
+        store = await system.spawn(child(Store, MemoryLog(), name="store"))
+        await store.ask(SetQuota(10_000))
+        changes = [Change("a", (bytes(10_000),)), Change("b", (b"1",)), Change("a", None), Change("b", (b"1",))]
+        outcomes = [(await store.ask(Batch([change]))).results[0].outcome.name for change in changes]
+        assert outcomes == ["DONE", "NO_SPACE", "DONE", "DONE"]

@@ -18,7 +18,7 @@ def run(options: argparse.Namespace) -> int:
     header = status["header"]
     print(f"revision {header['revision']} · {int(count):,} keys · {int(status.get('dbSizeInUse', 0)):,} bytes", end="")
     print(f" · term {status.get('raftTerm')} · log index {status.get('raftIndex')}")
-    remedy = "Delete keys, compact the history (it also expires with time), or raise the quota"
+    remedy = "Delete keys, or raise the quota"
     for error in status.get("errors", []):
         print(error if error.startswith("degraded:") else f"alarm: {error}. {remedy}")
     return 1 if status.get("errors") else 0

@@ -13,6 +13,7 @@ from orchestrator.store.etcd_backend.messages import KeyValue, WatchEvent
 from orchestrator.store.log.encryption import SECRET_PREFIXES
 from orchestrator.store.mvcc.history import ChangeRecord, History
 from orchestrator.store.mvcc.machine import StateMachine
+from orchestrator.store.mvcc.retention import DEFAULT_RETENTION, Retention
 from orchestrator.store.protocol import Change, Value
 
 
@@ -23,7 +24,8 @@ class EtcdMirror:
     keys outside ``prefix``.
     """
 
-    def __init__(self, prefix: str, key_file: Path | None = None) -> None:
+    def __init__(self, prefix: str, key_file: Path | None = None, retention: Retention = DEFAULT_RETENTION) -> None:
+        self._retention = retention
         self.machine = StateMachine()
         self.cipher = SecretCipher(key_file, lambda key: self.machine.live.get(key))
         self.encrypted_with: dict[str, str] = {}
@@ -47,6 +49,8 @@ class EtcdMirror:
 
     def apply(self, events: list[WatchEvent], timestamp: int) -> list[ChangeRecord]:
         """Applies events of the watch and returns the changes. All events of a revision must come together."""
+        if oversize := self._retention.find_oversize_revision(self.machine.history):
+            self.machine.history.compact(oversize)
         before = self.machine.revision
         for event in events:
             self._apply_event(event, timestamp)

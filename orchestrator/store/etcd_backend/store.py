@@ -167,7 +167,9 @@ class EtcdStore(Actor):
         self._start_seconds = START_SECONDS + CALL_SECONDS * (len(endpoints) - 1)
         self._prefix = prefix
         self._retention = retention
-        self._mirror = EtcdMirror(prefix, key_file)
+        # The revision of the last periodic compaction. The mirror compacts itself earlier if it has too many bytes.
+        self._compacted = 0
+        self._mirror = EtcdMirror(prefix, key_file, retention)
         self._watches = WatchRegistry(send_to_mailbox, self._schedule_stalled_watch_retry, stamps)
         self._barriers: list[asyncio.Future[int]] = []
         self._waiting_gets: list[WaitingGet] = []
@@ -284,6 +286,7 @@ class EtcdStore(Actor):
         except EtcdRefused as error:
             reason = explain_refusal(error)
             raise EtcdUnavailable(f"the etcd at {self._client.endpoints} refuses Podium: {reason}") from None
+        self._compacted = self._mirror.machine.history.compacted
         self.context.task(self._follow_etcd(), "follow")
         self.context.task(self._run_barrier_loop(), "barriers")
         self.context.task(self._restart_silent_watches(), "silent watches")
@@ -457,15 +460,17 @@ class EtcdStore(Actor):
         history = self._mirror.machine.history
         by_age = history.revision_before(self._now_milliseconds() - round(self._retention.seconds * 1000))
         revision = max(by_age, history.revision_keeping_last(self._retention.records))
-        if revision <= history.compacted:
+        if revision <= self._compacted:
             if self._compactor.has_failed:
                 await self._compactor.check_permission()
             return
+        self._compacted = revision
         try:
-            await self._compact_to(revision)
-        except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown, RevisionUnavailable) as error:
+            await self._await_read_barrier()
+            await self._compactor.compact(revision + FIRST_REVISION)
+        except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown) as error:
             self.context.log.warning("etcd was not compacted", error=str(error))
-            history.compact(revision)  # The mirror must not grow because etcd does.
+        history.compact(revision)  # The mirror must not grow because etcd does.
 
     # The rest
 

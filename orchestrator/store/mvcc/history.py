@@ -54,11 +54,18 @@ class History:
     def __init__(self, live: Mapping[str, Value], compacted: int = 0) -> None:
         self.compacted = compacted
         self.bytes = 0
+        """The size of the current and the replaced values, which the quota limits."""
+        self.old_bytes = 0
+        """The part of ``bytes`` that compaction can free."""
+        self.memory_bytes = 0
+        """The memory of the replaced values, most of which are compressed."""
         self._live = live
         self._blocks: list[PackedBlock] = []
         self._compacted_rows = 0
         """How many leading rows of the oldest compressed block are already compacted."""
         self._uncompressed: list[ChangeRecord] = []
+        # What each uncompressed record adds to ``old_bytes``.
+        self._old_sizes: list[int] = []
         # The block that was read last: the changes of a busy key are close to each other.
         self._unpacked: tuple[PackedBlock, list[PackedRow]] | None = None
         # Keys that were deleted within the kept history, with the revision of the delete.
@@ -75,9 +82,15 @@ class History:
         self._uncompressed.append(record)
         self.bytes += RECORD_BYTES + len(key) + count_new_bytes(record)
         if record.previous is None:
+            self._old_sizes.append(0)
             if self._deleted_at.pop(key, 0):
                 self._deleted_keys.drop(key)
         else:
+            size = _count_unshared_bytes(record.previous.parts, () if record.deleted else record.value.parts)
+            size += (RECORD_BYTES + len(key)) * (2 if record.deleted else 1)
+            self._old_sizes.append(size)
+            self.old_bytes += size
+            self.memory_bytes += size
             chain = self._replaced.get(key)
             if chain is None:
                 self._replaced[key] = record.revision
@@ -213,6 +226,22 @@ class History:
         number, within = divmod(position, BLOCK_RECORDS)
         return unpack_block(self._blocks[number])[within].revision
 
+    def revision_within(self, old_bytes: int, memory_bytes: int) -> int:
+        """The revision at which to compact so that the two attributes with these names do not exceed the arguments."""
+        old_excess, memory_excess = self.old_bytes - old_bytes, self.memory_bytes - memory_bytes
+        if old_excess <= 0 and memory_excess <= 0:
+            return self.compacted
+        for number, block in enumerate(self._blocks):
+            old_excess -= 0 if self._compacted_rows and not number else block.old_bytes
+            memory_excess -= len(block.rows)
+            if old_excess <= 0 and memory_excess <= 0:
+                return unpack_block(block)[-1].revision
+        excess = max(old_excess, memory_excess)
+        for record, size in zip(self._uncompressed, self._old_sizes, strict=True):
+            if (excess := excess - size) <= 0:
+                return record.revision
+        return self.revision_keeping_last(0)
+
     def compact(self, revision: int) -> None:
         """Removes the records up to ``revision``. The values at that revision stay readable."""
         dropped_blocks = 0
@@ -227,12 +256,15 @@ class History:
             if end_row < BLOCK_RECORDS:
                 break
             dropped_blocks += 1
+            self.memory_bytes -= len(block.rows)
+            self._unpacked = None
         del self._blocks[:dropped_blocks]
         if not self._blocks:
             end = bisect_right(self._uncompressed, revision, key=_get_revision)
             for record in self._uncompressed[:end]:
                 self._forget_row(to_packed_row(record))
-            del self._uncompressed[:end]
+            self.memory_bytes -= sum(self._old_sizes[:end])
+            del self._uncompressed[:end], self._old_sizes[:end]
         self.compacted = max(self.compacted, revision)
 
     def _forget_row(self, row: PackedRow) -> None:
@@ -244,18 +276,20 @@ class History:
             del self._replaced[key]
         else:
             del chain[0]
-        self.bytes -= RECORD_BYTES + len(key) + row.replaced_bytes
-        if row.deleted:
-            self.bytes -= RECORD_BYTES + len(key)
-            if self._deleted_at.get(key) == row.revision:
-                del self._deleted_at[key]
-                self._deleted_keys.drop(key)
+        size = row.replaced_bytes + (RECORD_BYTES + len(key)) * (2 if row.deleted else 1)
+        self.bytes -= size
+        self.old_bytes -= size
+        if row.deleted and self._deleted_at.get(key) == row.revision:
+            del self._deleted_at[key]
+            self._deleted_keys.drop(key)
 
     def _compress_oldest(self) -> None:
-        uncompressed = self._uncompressed
         for first in range(0, PACK_STEP_RECORDS, BLOCK_RECORDS):
-            self._blocks.append(pack_block(uncompressed[first : first + BLOCK_RECORDS]))
-        del uncompressed[:PACK_STEP_RECORDS]
+            rows = slice(first, first + BLOCK_RECORDS)
+            block = pack_block(self._uncompressed[rows], sum(self._old_sizes[rows]))
+            self._blocks.append(block)
+            self.memory_bytes += len(block.rows) - block.old_bytes
+        del self._uncompressed[:PACK_STEP_RECORDS], self._old_sizes[:PACK_STEP_RECORDS]
 
     def _expand_row(self, row: PackedRow) -> ChangeRecord:
         if row.deleted:

@@ -80,6 +80,8 @@ class PackedBlock(msgspec.Struct, frozen=True, gc=False):
     revision: int
     at: int
     rows: bytes
+    old_bytes: int
+    """The uncompressed size of the replaced values."""
 
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -89,9 +91,9 @@ _compress = lz4.block.compress
 _decompress = lz4.block.decompress
 
 
-def pack_block(records: Sequence[RecordLike]) -> PackedBlock:
+def pack_block(records: Sequence[RecordLike], old_bytes: int) -> PackedBlock:
     rows = _encode([to_packed_row(record) for record in records])
-    return PackedBlock(records[0].revision, records[0].at, _compress(rows))
+    return PackedBlock(records[0].revision, records[0].at, _compress(rows), old_bytes)
 
 
 def unpack_block(block: PackedBlock) -> list[PackedRow]:

@@ -91,6 +91,8 @@ class Replica:
         # The commands that this member proposed, by index, with their terms. They need not be decoded again.
         self._proposed: dict[int, tuple[int, Command]] = {}
         self._snapshot_bytes = 0
+        # The size of the keys and the history when the last snapshot was taken.
+        self._snapshot_state_bytes = 0
         self._max_retained_entries = retained_entries
         # The payload sizes of the applied entries that the core still holds, and their sum.
         self._retained_sizes: deque[int] = deque()
@@ -188,6 +190,8 @@ class Replica:
 
     @property
     def snapshot_due(self) -> bool:
+        if self._snapshot_state_bytes > 2 * self.machine.history.bytes + SNAPSHOT_BYTES:
+            return True  # Most of the last snapshot has been compacted.
         log = self.log.statistics()
         return log.rewrite or log.entries >= SNAPSHOT_ENTRIES or log.bytes >= max(SNAPSHOT_BYTES, self._snapshot_bytes)
 
@@ -195,7 +199,7 @@ class Replica:
         """Writes the current state, then removes the entries that led to it. Commits continue meanwhile."""
         position = self._applied_position()
         chunks = dump_snapshot(self.machine)
-        size = 0
+        size, state_bytes = 0, self.machine.history.bytes
 
         def measure_chunks() -> Iterator[bytes]:
             nonlocal size
@@ -205,7 +209,7 @@ class Replica:
 
         await self.log.save_snapshot(position, measure_chunks())
         await self.log.truncate(position.index)
-        self._snapshot_bytes = size
+        self._snapshot_bytes, self._snapshot_state_bytes = size, state_bytes
 
     async def close(self) -> None:
         await self.log.close()
@@ -257,6 +261,7 @@ class Replica:
             self._snapshot_bytes += len(chunk)
             loader.add_chunk(chunk)
         self.machine = loader.finish()
+        self._snapshot_state_bytes = self.machine.history.bytes
 
     async def _install_snapshot(self, ready: Ready, position: LogPosition) -> None:
         """Saves the snapshot, then removes the entries. ``has_stale_entries`` detects a power cut in between."""
@@ -271,6 +276,7 @@ class Replica:
         await self._clear_log(HardState(ready.state.term, ready.state.vote, position.index))
         self._snapshot_bytes = sum(map(len, received.chunks))
         self.machine = received.machine
+        self._snapshot_state_bytes = self.machine.history.bytes
         self.applied = position.index
         self._proposed.clear()
         self._retained_sizes.clear()

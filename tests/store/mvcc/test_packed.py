@@ -21,7 +21,7 @@ def test_a_block_gives_the_rows_that_it_took_whether_they_can_be_compressed_or_n
     for _ in range(BLOCK_RECORDS + 1):
         machine.apply(WriteCommand(0, [Change("a/1", (made(500), made(500)))]))
     records = machine.history.records_after(1)
-    block = pack_block(records)
+    block = pack_block(records, 0)
     assert (len(block.rows) < BLOCK_RECORDS * 100) is small
     assert len(block.rows) < BLOCK_RECORDS * 1100
     assert unpack_block(block) == [to_packed_row(record) for record in records]

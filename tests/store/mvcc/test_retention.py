@@ -1,3 +1,7 @@
+from random import Random
+
+import pytest
+
 from orchestrator.store.commands import CompactCommand, WriteCommand
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.mvcc.retention import (
@@ -8,7 +12,8 @@ from orchestrator.store.mvcc.retention import (
     CompactionPlanner,
     Retention,
 )
-from orchestrator.store.protocol import Change
+from orchestrator.store.mvcc.snapshot import dump_snapshot
+from orchestrator.store.protocol import Change, ChangeOutcome
 
 MAX_RECORDS = 5_000
 HOUR = 3_600_000
@@ -95,3 +100,40 @@ def test_many_old_records_do_not_wait_for_their_minute() -> None:
     machine, planner = apply_puts(COMPACT_REVISIONS), CompactionPlanner(Retention(seconds=1.0))
     planner.update_target(machine.history, 5000)
     assert sum(run_compactions(machine, planner)) == COMPACT_REVISIONS
+
+
+def rewrite(machine, planner, data, times):
+    for _ in range(times):
+        reply = machine.apply(WriteCommand(0, [Change("k", (data(),))], "")).reply
+        assert reply.results[0].outcome is ChangeOutcome.DONE
+        while revision := planner.next_compaction_revision(machine.history, machine.quota_bytes):
+            machine.apply(CompactCommand(0, revision))
+
+
+@pytest.mark.parametrize("limit", [100_000, 2_500_000], ids=["uncompressed", "compressed"])
+def test_the_history_of_a_large_value_is_limited_by_its_memory(limit):
+    machine, random = StateMachine(), Random(1)
+    rewrite(machine, CompactionPlanner(Retention(memory_bytes=limit)), lambda: random.randbytes(1000), 4000)
+    assert 0.8 * limit < machine.history.memory_bytes <= limit
+    assert limit / 2000 < len(machine.history) < limit / 1000
+
+
+def test_a_history_that_compresses_well_is_limited_by_its_size_on_disk():
+    machine, planner = StateMachine(), CompactionPlanner(Retention(memory_bytes=2_000_000, old_bytes=4_000_000))
+    rewrite(machine, planner, lambda: bytes(1000), 6000)
+    assert 2_500_000 < sum(map(len, dump_snapshot(machine))) < 4_000_000
+
+
+def test_the_history_gives_way_to_a_quota():
+    machine = StateMachine()
+    machine.quota_bytes = 20_000
+    rewrite(machine, CompactionPlanner(Retention()), lambda: bytes(1000), 100)
+    assert len(machine.history) > 5
+
+
+def test_a_compacted_history_has_no_old_bytes():
+    machine = apply_puts(3000)
+    machine.apply(WriteCommand(0, [Change("k/1", None), Change("k/2", (None, b"more"))], ""))
+    machine.apply(CompactCommand(0, 100))
+    machine.apply(CompactCommand(0, machine.history.revision_within(0, 0)))
+    assert (machine.history.old_bytes, machine.history.memory_bytes) == (0, 0)
