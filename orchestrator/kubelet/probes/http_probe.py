@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterable, Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import quote
@@ -71,9 +71,19 @@ def explain_connect_error(error: OSError, host: str, port: int) -> str:
     return f"dial tcp {_join_host_port(host, port)}: {cause}"
 
 
+async def _read_body(chunks: AsyncIterable[bytes]) -> bytes:
+    """Read to the end or to ``MAX_BODY_BYTES``, so that a probe times out if the body hangs before that."""
+    body = b""
+    async for chunk in chunks:
+        body += chunk
+        if len(body) >= MAX_BODY_BYTES:
+            break
+    return body[:MAX_BODY_BYTES]
+
+
 async def _get_over_http1(session: aiohttp.ClientSession, url: URL, headers: CIMultiDict[str]) -> ProbeResponse:
     async with session.get(url, headers=headers, allow_redirects=False) as response:
-        body = await response.content.read(MAX_BODY_BYTES)
+        body = await _read_body(response.content.iter_any())
         return ProbeResponse(response.status, response.headers.get("Location"), body)
 
 
@@ -83,17 +93,13 @@ async def _get_over_http2(url: URL, headers: CIMultiDict[str]) -> ProbeResponse:
 
     if url.scheme != "http":
         raise OSError(f"a probe with the protocol HTTP2 cannot follow a redirect to {url.scheme}")
-    headers, body = headers.copy(), b""
+    headers = headers.copy()
     headers.setdefault("Host", url.raw_authority)
     client = Http2Client(connect_seconds=MAX_CONNECT_SECONDS, keep_seconds=0.0)
     try:
         connection = await client.get_connection(url.host or "", url.port or 0)
         async with await connection.request("GET", url.raw_path_qs, headers, b"") as response:
-            async for chunk in response.content:
-                body += chunk
-                if len(body) >= MAX_BODY_BYTES:
-                    break
-            return ProbeResponse(response.status, response.headers.get("Location"), body[:MAX_BODY_BYTES])
+            return ProbeResponse(response.status, response.headers.get("Location"), await _read_body(response.content))
     finally:
         await client.close()
 

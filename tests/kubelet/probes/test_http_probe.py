@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import datetime
 import socket
 import ssl
@@ -13,9 +14,10 @@ from aiohttp import web
 
 from orchestrator.http.server import DualProtocolServer
 from orchestrator.kubelet.pods.pod import HttpGet
-from orchestrator.kubelet.probes.http_probe import probe_headers, probe_http
+from orchestrator.kubelet.probes.http_probe import MAX_BODY_BYTES, probe_headers, probe_http
 from orchestrator.kubelet.probes.prober import ProbeResult
 from orchestrator.pki.certificates import make_ca, make_serving_cert
+from tests.http.limits.clients import settle
 
 pytestmark = pytest.mark.real_loop
 
@@ -140,3 +142,21 @@ async def test_the_protocol_http2_is_spoken_without_an_upgrade(port: int) -> Non
         await server.close(0.0)
     assert versions == {2}
     assert not (await run_http_probe("/code/200", port, protocol="HTTP2")).success
+
+
+@pytest.mark.parametrize(("size", "succeeds"), [(10, False), (MAX_BODY_BYTES, True)])
+async def test_a_probe_reads_the_body_to_its_end_or_to_the_limit(size, succeeds):
+    async def send_part(reader, writer):
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n" + bytes(size))
+        await reader.read()
+        writer.close()
+
+    async with await asyncio.start_server(send_part, "127.0.0.1", 0) as server:
+        port = server.sockets[0].getsockname()[1]
+        probe = asyncio.create_task(probe_http(HttpGet(port=port), port, "127.0.0.1"))
+        await asyncio.wait([probe], timeout=10 if succeeds else 0.1)
+        assert probe.done() == succeeds
+        probe.cancel()
+        await asyncio.wait([probe])
+        await settle()
