@@ -95,7 +95,7 @@ class ServerConfig:
     """Issuers of tokens, and the paths that are open to callers without credentials."""
     authentication_file: str = ""
     """The file that ``authentication`` was read from. The server reloads it when it changes."""
-    token_webhook: tuple[WebhookService, float] | None = None
+    token_webhook: tuple[WebhookService, float, str] | None = None
     """The webhook that authenticates bearer tokens, and the number of seconds for which its responses are cached."""
     static_tokens: StaticTokenReader | None = None
     """The tokens of ``--token-auth-file``."""

@@ -58,11 +58,13 @@ FLAGS = {
     "authentication-config": Flag(str, path=True),
     "authentication-token-webhook-cache-ttl": Flag(str),
     "authentication-token-webhook-config-file": Flag(str, path=True),
+    "authentication-token-webhook-version": Flag(str),
     "authorization-config": Flag(str, path=True),
     "authorization-mode": Flag(str),
     "authorization-webhook-cache-authorized-ttl": Flag(str),
     "authorization-webhook-cache-unauthorized-ttl": Flag(str),
     "authorization-webhook-config-file": Flag(str, path=True),
+    "authorization-webhook-version": Flag(str),
     "disable-admission-plugins": Flag(str),
     "disable-http2-serving": Flag(bool),
     "emulated-version": Flag(str),
@@ -268,7 +270,15 @@ def _read_token_webhook(flags: Mapping[str, Any]) -> Any:
     from orchestrator.apiserver.webhook_service import load_webhook_kubeconfig
 
     service = _read_flag_file("authentication-token-webhook-config-file", load_webhook_kubeconfig, path)
-    return service, _read_duration_flag(flags, "authentication-token-webhook-cache-ttl", 120.0)
+    ttl = _read_duration_flag(flags, "authentication-token-webhook-cache-ttl", 120.0)
+    return service, ttl, _read_review_version(flags, "authentication-token-webhook-version")
+
+
+def _read_review_version(flags: Mapping[str, Any], flag: str) -> str:
+    version: str = flags.get(flag, "v1beta1")
+    if version not in ("v1", "v1beta1"):
+        raise FlagError(flag, f"expected v1 or v1beta1, found {version!r}")
+    return version
 
 
 def _read_authorizers(flags: Mapping[str, Any]) -> Any:
@@ -286,8 +296,9 @@ def _read_authorizers(flags: Mapping[str, Any]) -> Any:
 
     authorized_ttl = _read_duration_flag(flags, "authorization-webhook-cache-authorized-ttl", 300.0)
     unauthorized_ttl = _read_duration_flag(flags, "authorization-webhook-cache-unauthorized-ttl", 30.0)
+    version = _read_review_version(flags, "authorization-webhook-version")
     try:
-        return parse_authorization_modes(modes or "", webhook, authorized_ttl, unauthorized_ttl)
+        return parse_authorization_modes(modes or "", webhook, authorized_ttl, unauthorized_ttl, version)
     except ValueError as error:
         raise FlagError("authorization-mode", str(error)) from error
 

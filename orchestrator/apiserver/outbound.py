@@ -9,6 +9,7 @@ import asyncio
 import ssl
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
+from errno import ECONNRESET
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urljoin, urlsplit
 
@@ -29,10 +30,15 @@ class CallError(Exception):
     """The service did not respond as expected; the message says why."""
 
 
+class TransientCallError(CallError):
+    """A failure that kube-apiserver retries: a broken connection, 429, ``Retry-After``, or 5xx other than 503."""
+
+
 class OutboundClient:
     """The HTTPS client for calls to external services. Each server has one."""
 
     def __init__(self, clock: Clock) -> None:
+        self.clock = clock
         self._outside: Callable[[], AbstractContextManager[None]] = getattr(clock, "outside", nullcontext)
         """Keeps a virtual clock from advancing while a service, which runs in real time, works."""
         self._session: aiohttp.ClientSession | None = None
@@ -82,9 +88,15 @@ class OutboundClient:
         except aiohttp.ClientHttpProxyError as error:  # Its text has the proxy's URL, which may contain a password.
             raise CallError(f"{method} {url}: the proxy answered {error.status}") from error
         except (aiohttp.ClientError, TimeoutError, OSError, ValueError) as error:
-            raise CallError(f"{method} {url}: {str(error) or type(error).__name__}") from error
+            is_reset = isinstance(error, aiohttp.ServerDisconnectedError) or getattr(error, "errno", 0) == ECONNRESET
+            raise (TransientCallError if is_reset else CallError)(
+                f"{method} {url}: {str(error) or type(error).__name__}"
+            ) from error
         if not 200 <= response.status < 300 or len(content) > MAX_RESPONSE_BYTES:
-            raise CallError(f"{method} {url}: the server answered {response.status} with {len(content)} bytes")
+            status = response.status
+            is_transient = status == 429 or (status >= 500 and status != 503) or "Retry-After" in response.headers
+            kind = TransientCallError if is_transient else CallError
+            raise kind(f"{method} {url}: the server answered {status} with {len(content)} bytes")
         return bytes(content)
 
     async def _send(

@@ -10,10 +10,13 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from orchestrator.apiserver.outbound import CallError, OutboundClient
+from orchestrator.apiserver.outbound import CallError, OutboundClient, TransientCallError
 from orchestrator.client.credentials import build_authorization_headers, create_tls_context
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig import ClusterAccess, load_kubeconfig
+
+RETRY_SECONDS = (0.5, 0.75, 1.125, 1.6875)
+"""The pauses between kube-apiserver's five attempts of a review, without their jitter."""
 
 T = TypeVar("T")
 
@@ -47,11 +50,26 @@ class WebhookService:
     ) -> T:
         """Send a review to the webhook and return the status in its response. Raises ``CallError``."""
         url = self._access.server
-        response = await outbound.request_json(url, self._tls_context, seconds, review, self._build_auth_headers())
+        response = await self._post_with_retries(outbound, review, seconds)
         try:
             return msgspec.convert(response.get("status") or {}, kind)
         except msgspec.ValidationError as error:
             raise CallError(f"POST {url}: the response is invalid: {error}") from error
+
+    async def _post_with_retries(
+        self, outbound: OutboundClient, review: Mapping[str, Any], seconds: float
+    ) -> dict[str, Any]:
+        """All attempts together take at most ``seconds``."""
+        clock, pauses = outbound.clock, list(RETRY_SECONDS)
+        deadline = clock.monotonic() + seconds
+        while True:
+            try:
+                remaining, headers = deadline - clock.monotonic(), self._build_auth_headers()
+                return await outbound.request_json(self.url, self._tls_context, remaining, review, headers)
+            except TransientCallError:
+                if not pauses or clock.monotonic() + pauses[0] >= deadline:
+                    raise
+            await clock.sleep(pauses.pop(0))
 
 
 def load_webhook_kubeconfig(path: Path) -> WebhookService:

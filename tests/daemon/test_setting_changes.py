@@ -51,6 +51,7 @@ APPLIED = {
         authorization-mode authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl
         authorization-webhook-config-file disable-admission-plugins emulated-version enable-admission-plugins
         enable-bootstrap-token-auth enable-priority-and-fairness feature-gates max-mutating-requests-inflight
+        authentication-token-webhook-version authorization-webhook-version
         disable-http2-serving max-requests-inflight runtime-config service-node-port-range token-auth-file api-audiences
         service-account-issuer service-account-jwks-uri service-account-key-file service-account-signing-key-file
     """,

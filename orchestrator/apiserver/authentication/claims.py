@@ -32,6 +32,7 @@ class ClaimMapper:
         """Returns the user that the claims describe. Raises ``Unauthenticated`` for claims that the configuration does
         not accept."""
         mappings = self._jwt.claim_mappings
+        _refuse_distributed_claim(mappings.groups.claim, claims)
         identity = Identity(
             self._map_username(claims),
             (*self._map_string_list("groups", mappings.groups, claims), AUTHENTICATED),
@@ -99,6 +100,15 @@ class ClaimMapper:
             verdict = expression.evaluate(user)
             if verdict.value is not True:
                 raise Unauthenticated(f"oidc: {verdict.error or _format_rule_failure(rule.expression, rule.message)}")
+
+
+def _refuse_distributed_claim(name: str, claims: Claims) -> None:
+    """Without the groups, a user would miss permissions, and would escape the rules that deny a group."""
+    distributed = claims.get("_claim_names")
+    if name not in claims and isinstance(distributed, dict) and name in distributed:
+        raise Unauthenticated(
+            f"oidc: {name!r} is a distributed claim, which Podium does not fetch; have the issuer put it into the token"
+        )
 
 
 def _to_string_list(attribute: str, claim_value: Any) -> list[str]:

@@ -18,7 +18,9 @@ from orchestrator.health import BackgroundWork
 ALGORITHMS = ("RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "PS256", "PS384", "PS512")
 FETCH_SECONDS = 10.0
 REFRESH_SECONDS = 5.0
-"""The keys are fetched again for a token with an unknown key, but not more often than this."""
+"""The keys are fetched again for a token that no known key has signed, but not more often than this."""
+GOOGLE = "https://accounts.google.com"
+"""Google's tokens may name their issuer without the scheme."""
 LEEWAY_SECONDS = 300
 """How far the issuer's clock may be ahead."""
 KEY_FETCH = BackgroundWork(
@@ -59,16 +61,19 @@ class JwtIssuer:
             header = jwt.get_unverified_header(token)
         except jwt.PyJWTError:
             return None
-        if body.get("iss") != self._issuer.url:
+        issuer = body.get("iss")
+        if (GOOGLE if issuer == GOOGLE.removeprefix("https://") else issuer) != self._issuer.url:
             return None
         if header.get("alg") not in ALGORITHMS:
             raise Unauthenticated(f"oidc: verify token: unsupported signing algorithm {header.get('alg')!r}")
-        for key in await self._get_candidate_keys(header.get("kid")):
-            claims = _verify_signature(token, key, header["alg"])
-            if claims is not None:
-                self._check_audience_and_lifetime(claims)
-                return self._claim_mapper.map_to_identity(claims)
-        raise Unauthenticated(f"oidc: verify token: failed to verify id token signature{self._fetch_error}")
+        claims = self._verify_with_known_keys(token, header)
+        if claims is None:
+            await self._refresh_keys()
+            claims = self._verify_with_known_keys(token, header)
+        if claims is None:
+            raise Unauthenticated(f"oidc: verify token: failed to verify id token signature{self._fetch_error}")
+        self._check_audience_and_lifetime(claims)
+        return self._claim_mapper.map_to_identity(claims)
 
     def _check_audience_and_lifetime(self, claims: dict[str, Any]) -> None:
         """Check the token's audience and lifetime. Raises ``Unauthenticated``."""
@@ -86,22 +91,18 @@ class JwtIssuer:
 
     # Keys
 
-    async def _get_candidate_keys(self, key_id: str | None) -> list[dict[str, Any]]:
-        """The keys that may have signed a token."""
-        keys = self._find_keys_by_id(key_id)
-        if keys:
-            return keys
+    def _verify_with_known_keys(self, token: str, header: dict[str, Any]) -> dict[str, Any] | None:
+        key_id = header.get("kid")
+        keys = [key for key in self._keys if key_id is None or key.get("kid") in (None, key_id)]
+        return next(filter(None, (_verify_signature(token, key, header["alg"]) for key in keys)), None)
+
+    async def _refresh_keys(self) -> None:
+        """An issuer may replace a key and keep its ID."""
         async with self._fetching:
-            keys = self._find_keys_by_id(key_id)
             now = self._clock.monotonic()
-            if not keys and (self._last_fetch_time is None or now - self._last_fetch_time >= REFRESH_SECONDS):
+            if self._last_fetch_time is None or now - self._last_fetch_time >= REFRESH_SECONDS:
                 self._last_fetch_time = now
                 await self._fetch_keys()
-                keys = self._find_keys_by_id(key_id)
-        return keys
-
-    def _find_keys_by_id(self, key_id: str | None) -> list[dict[str, Any]]:
-        return [key for key in self._keys if key_id is None or key.get("kid") in (None, key_id)]
 
     async def _fetch_keys(self) -> None:
         """Read the keys of the issuer. On failure the old ones stay."""

@@ -40,7 +40,10 @@ class TokenReviewStatus(msgspec.Struct, frozen=True):
 class TokenWebhook:
     """Authenticates tokens by a webhook. Its responses are cached for ``ttl_seconds``; errors are not cached."""
 
-    def __init__(self, service: WebhookService, ttl_seconds: float, outbound: OutboundClient, clock: Clock) -> None:
+    def __init__(
+        self, service: WebhookService, ttl_seconds: float, version: str, outbound: OutboundClient, clock: Clock
+    ) -> None:
+        self._api_version = f"authentication.k8s.io/{version}"
         self._service = service
         self._ttl = ttl_seconds
         self._outbound = outbound
@@ -52,7 +55,7 @@ class TokenWebhook:
         key, now = hashlib.sha256(token.encode()).digest(), self._clock.monotonic()
         until, status = self._cache.get(key, (0.0, TokenReviewStatus()))
         if until <= now:
-            review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token}}
+            review = {"apiVersion": self._api_version, "kind": "TokenReview", "spec": {"token": token}}
             try:
                 status = await self._service.request_review(self._outbound, review, TIMEOUT_SECONDS, TokenReviewStatus)
             except CallError as error:

@@ -75,6 +75,8 @@ class WebhookAuthorizerSettings(msgspec.Struct, frozen=True):
     allowed_seconds: float
     """How long a positive response is good for; 0: for one request."""
     refused_seconds: float
+    version: str
+    """The version of the SubjectAccessReviews."""
 
 
 class Authorizers(msgspec.Struct, frozen=True):
@@ -104,6 +106,7 @@ def build_webhook_settings(webhook: Webhook) -> WebhookAuthorizerSettings:
         webhook.failure_policy == DENY,
         parse_go_duration(webhook.authorized_ttl) if webhook.cache_authorized_requests else 0.0,
         parse_go_duration(webhook.unauthorized_ttl) if webhook.cache_unauthorized_requests else 0.0,
+        webhook.subject_access_review_version,
     )
 
 
@@ -142,7 +145,7 @@ def _validate_webhook(webhook: Webhook) -> Iterable[str]:
         if seconds <= 0 or (name == "timeout" and seconds > MAX_TIMEOUT_SECONDS):
             yield f"{name}: must be > 0s{' and <= 30s' if name == 'timeout' else ''}, found {text}"
     if webhook.subject_access_review_version not in ("v1", "v1beta1"):
-        yield f"subjectAccessReviewVersion: expected v1, found {webhook.subject_access_review_version!r}"
+        yield f"subjectAccessReviewVersion: expected v1 or v1beta1, found {webhook.subject_access_review_version!r}"
     if webhook.match_conditions and webhook.match_condition_subject_access_review_version != "v1":
         yield "matchConditionSubjectAccessReviewVersion: expected v1, because there are match conditions"
     if webhook.failure_policy not in (DENY, NO_OPINION):

@@ -10,7 +10,9 @@ from orchestrator.apiserver.webhook_service import load_webhook_kubeconfig
 TIMEOUT_SECONDS = 30.0
 
 
-def parse_authorization_modes(text: str, webhook: str, allowed_seconds: float, refused_seconds: float) -> Authorizers:
+def parse_authorization_modes(
+    text: str, webhook: str, allowed_seconds: float, refused_seconds: float, version: str
+) -> Authorizers:
     """The authorizers for ``Node,RBAC,Webhook``; ``webhook`` is the kubeconfig of the service. Raises ValueError."""
     modes = text.split(",")
     unknown = [mode for mode in modes if mode not in MODES]
@@ -21,5 +23,7 @@ def parse_authorization_modes(text: str, webhook: str, allowed_seconds: float, r
     if not webhook:
         return Authorizers(tuple(modes))
     times = {"timeout_seconds": TIMEOUT_SECONDS, "allowed_seconds": allowed_seconds, "refused_seconds": refused_seconds}
-    settings = WebhookAuthorizerSettings(load_webhook_kubeconfig(Path(webhook)), (), denies_on_failure=False, **times)
+    settings = WebhookAuthorizerSettings(
+        load_webhook_kubeconfig(Path(webhook)), (), denies_on_failure=False, version=version, **times
+    )
     return Authorizers(tuple(settings if mode == WEBHOOK else mode for mode in modes))

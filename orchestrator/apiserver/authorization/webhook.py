@@ -86,7 +86,9 @@ class WebhookAuthorizer:
         if any(not verdict.error and verdict.value is not True for verdict in verdicts):
             return 0.0, NO_OPINION
         condition_error = next((verdict.error for verdict in verdicts if verdict.error), "")
-        review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
+        if settings.version == "v1beta1":
+            spec = {"group" if key == "groups" else key: value for key, value in spec.items()}
+        review = {"apiVersion": f"authorization.k8s.io/{settings.version}", "kind": "SubjectAccessReview", "spec": spec}
         try:
             if condition_error:
                 raise CallError(f"a match condition failed: {condition_error}")

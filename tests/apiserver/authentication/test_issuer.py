@@ -7,18 +7,29 @@ import time
 from collections.abc import AsyncIterator
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import aiohttp
 import jwt
+import msgspec
 import pytest
 import yaml
 
+from actors import LoopClock
 from orchestrator.apiserver.authentication.configuration import load_authentication_config
-from tests.apiserver.authentication.issuer import SHARED_SECRET, USERNAME, config_with_issuer, publish_keys, sign_token
+from orchestrator.apiserver.authentication.issuer import GOOGLE, REFRESH_SECONDS, JwtIssuer
+from tests.apiserver.authentication.issuer import (
+    SHARED_SECRET,
+    USERNAME,
+    config_with_issuer,
+    publish_keys,
+    sign_token,
+)
 from tests.apiserver.authentication.token_review import review_token
 from tests.apiserver.external_service import ExternalService, run_external_service
 from tests.apiserver.harness import start_api_server
+from tests.apiserver.http.secured_server import start_secured_server
 
 pytestmark = pytest.mark.real_loop
 
@@ -152,3 +163,34 @@ def test_a_wrong_configuration_is_refused(tmp_path: Path, entry: dict[str, Any],
     with pytest.raises(ValueError) as refused:  # noqa: PT011 - the message is compared below
         load_authentication_config(tmp_path / "a")
     assert why in str(refused.value)
+
+
+async def test_a_key_that_keeps_its_id_is_fetched_again_at_a_limited_rate(issuer, tmp_path):
+    async with start_secured_server(config_with_issuer(issuer, tmp_path)) as server:
+        assert (await review_token(server.api, sign_token(issuer)))["authenticated"]
+        publish_keys(issuer, "b")
+        issuer.answers["/keys"](None)["keys"][0]["kid"] = "a"
+        assert "error" in await review_token(server.api, sign_token(issuer, signer="b"))
+        await server.time.advance(REFRESH_SECONDS + 1)
+        assert (await review_token(server.api, sign_token(issuer, signer="b", jti="new")))["authenticated"]
+    assert [path for path, _ in issuer.asked].count("/keys") == 2
+
+
+async def test_a_token_with_distributed_groups_is_refused(issuer, tmp_path):
+    mappings = USERNAME | {"groups": {"claim": "roles", "prefix": ""}}
+    async with start_api_server(config_with_issuer(issuer, tmp_path, mappings)) as api:
+        names = {"_claim_names": {"roles": "source"}}
+        assert "is a distributed claim" in (await review_token(api, sign_token(issuer, **names)))["error"]
+        assert (await review_token(api, sign_token(issuer, roles=["dev"], **names)))["authenticated"]
+
+
+@pytest.mark.parametrize(("url", "is_accepted"), [(GOOGLE, True), ("https://login.example.com", False)])
+async def test_only_google_may_omit_the_scheme_of_its_issuer(issuer, tmp_path, url, is_accepted):
+    async def answer_locally(*_):
+        return {"issuer": url, **issuer.answers["/keys"](None)}
+
+    [config] = config_with_issuer(issuer, tmp_path).authentication.jwt
+    config = msgspec.structs.replace(config, issuer=msgspec.structs.replace(config.issuer, url=url))
+    reader = JwtIssuer(config, SimpleNamespace(request_json=answer_locally), LoopClock())
+    identity = await reader.authenticate(sign_token(issuer, iss=url.removeprefix("https://")))
+    assert (identity is not None) == is_accepted

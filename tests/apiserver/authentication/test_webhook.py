@@ -48,3 +48,15 @@ async def test_a_revoked_token_is_refused_when_its_answer_has_expired(tmp_path: 
             service.answers["/authenticate"] = lambda _: {"status": {"authenticated": False}}
             await server.time.advance(121)
             assert (await server.call("good", "/api"))[0] == 401
+
+
+@pytest.mark.parametrize(("code", "attempts"), [(500, 5), (502, 5), (429, 5), (503, 1), (403, 1)])
+async def test_a_transient_failure_is_retried(tmp_path, monkeypatch, code, attempts):
+    monkeypatch.setattr("orchestrator.apiserver.webhook_service.RETRY_SECONDS", (0, 0, 0, 0))
+    async with run_external_service(tmp_path) as service:
+        service.expect("/authenticate", code)
+        path = str(service.kubeconfig(tmp_path, "/authenticate"))
+        settings = build_server_settings({"authentication-token-webhook-config-file": path})
+        async with start_api_server(ServerConfig(**settings)) as api:
+            assert f"answered {code}" in (await review_token(api, "good"))["error"]
+    assert [body["apiVersion"] for _, body in service.asked] == ["authentication.k8s.io/v1beta1"] * attempts

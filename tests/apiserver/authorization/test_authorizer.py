@@ -27,7 +27,7 @@ def build_authorizer(modes="", enabled=True, gates=None):
     authorizer = Authorizer(rbac, enabled=enabled, gates=list_default_gates() if gates is None else gates)
     if modes:
         built_in = {"Node": authorizer.decide_as_node_authorizer, "RBAC": rbac.allows}
-        authorizer.chain = AuthorizerChain(parse_authorization_modes(modes, "", 0, 0), built_in, None, None)
+        authorizer.chain = AuthorizerChain(parse_authorization_modes(modes, "", 0, 0, "v1"), built_in, None, None)
     return authorizer
 
 

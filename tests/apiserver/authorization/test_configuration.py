@@ -44,4 +44,4 @@ def test_an_unusable_list_of_authorizers_is_refused(tmp_path, entries, message):
 )
 def test_an_unusable_list_of_modes_is_refused(modes, message):
     with pytest.raises(ValueError, match=message):
-        parse_authorization_modes(modes, "", 0, 0)
+        parse_authorization_modes(modes, "", 0, 0, "v1")

@@ -10,6 +10,7 @@ import pytest
 from orchestrator.apiserver.authorization.modes import parse_authorization_modes
 from orchestrator.apiserver.authorization.webhook import build_review_spec
 from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.client.protocol import Identity, Verb
 from tests.apiserver.authorization.callers import as_remote_user, config_with_webhook
 from tests.apiserver.authorization.rules import parse_request
@@ -146,7 +147,7 @@ def test_a_review_has_the_path_or_the_field_selector_and_no_empty_fields():
 
 async def test_a_webhook_is_not_asked_about_components_or_after_a_decision(tmp_path):
     async with run_external_service(tmp_path) as service:
-        modes = parse_authorization_modes("RBAC,Webhook", str(service.kubeconfig(tmp_path, "/authorize")), 0, 0)
+        modes = parse_authorization_modes("RBAC,Webhook", str(service.kubeconfig(tmp_path, "/authorize")), 0, 0, "v1")
         async with start_api_server(ServerConfig(authorizers=modes)) as api:
             assert (await as_remote_user(api, "system:kube-scheduler").list("pods")).code == 200
             assert (await api.as_("component").list("pods")).code == 403
@@ -163,3 +164,17 @@ async def test_a_changed_decision_applies_when_the_old_decision_has_expired(tmp_
             service.answers["/authorize"] = lambda _, allowed=allowed: {"status": {"allowed": allowed}}
             assert (await jane.ask(get)).code == code
             await server.time.advance(301)
+
+
+@pytest.mark.parametrize(
+    ("flags", "version", "field"), [({}, "v1beta1", "group"), ({"authorization-webhook-version": "v1"}, "v1", "groups")]
+)
+async def test_a_review_has_the_version_of_the_flag(tmp_path, flags, version, field):
+    async with run_external_service(tmp_path) as service:
+        service.answers["/authorize"] = decide_by_user
+        path = str(service.kubeconfig(tmp_path, "/authorize"))
+        flags = flags | {"authorization-mode": "RBAC,Webhook", "authorization-webhook-config-file": path}
+        async with start_api_server(ServerConfig(**build_server_settings(flags))) as api:
+            await as_remote_user(api, "jane", "dev").ask(request(Verb.GET, "serviceaccounts", "default"))
+    [(_, review)] = service.asked
+    assert (review["apiVersion"], review["spec"][field]) == (f"authorization.k8s.io/{version}", ["dev"])
