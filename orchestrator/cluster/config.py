@@ -105,7 +105,8 @@ class ClusterConfig:
 
     By default, a daemon with 100 nodes or more runs its controllers and its scheduler in a worker process, if a second
     core is free at the start and the daemon is not one of several members. With simulated nodes and four free cores,
-    such a daemon uses ``api-server: each``, unless it has an audit log, ``delays`` or an etcd.
+    such a daemon uses ``api-server: each``, unless it has an audit log, ``delays`` or an etcd. The limits of its
+    cgroup count: one worker needs 768 MiB of memory, and ``api-server: each`` needs 1.75 GiB.
 
     With ``api-server: each``, each worker process validates and admits the writes of its own components. If no
     component is placed, the daemon starts one worker, or two if three cores are free. This value cannot be

@@ -8,17 +8,23 @@ from contextlib import suppress
 from pathlib import Path
 
 SAMPLE_SECONDS = 0.1
+PROCESS_BYTES = 512 * 1024 * 1024
+"""The memory that a process needs to use another core. Each worker has its own caches of the cluster."""
 CGROUP_ROOT = Path("/sys/fs/cgroup")
 PROC = Path("/proc")
 
 
 def count_usable_cores() -> int:
     """The cores that the affinity of this process and the limits of its cgroup allow."""
-    return max(1, min([len(_list_allowed_cores()), *_list_cgroup_limits()]))
+    return max(1, min([len(_list_allowed_cores()), *_list_cpu_limits()]))
 
 
 def measure_free_cores() -> float:
-    """The idle capacity of the usable cores. Blocks for ``SAMPLE_SECONDS``."""
+    """The idle capacity of the usable cores, as far as there is memory for processes. Blocks for ``SAMPLE_SECONDS``."""
+    return min([_measure_idle_cores(), *(limit / PROCESS_BYTES for limit in _list_memory_limits())])
+
+
+def _measure_idle_cores() -> float:
     try:
         before = _read_idle_and_total_ticks()
     except OSError:  # There is no /proc.
@@ -32,16 +38,32 @@ def _list_allowed_cores() -> set[int]:
     return os.sched_getaffinity(0) if hasattr(os, "sched_getaffinity") else set(range(os.cpu_count() or 1))
 
 
-def _list_cgroup_limits() -> list[int]:
-    """The limits in ``cpu.max`` of this process's cgroup and its ancestors, in whole cores."""
-    limits = []
+def _list_cpu_limits() -> list[int]:
+    """The CPU quotas in whole cores. Without a quota, cgroup v2 has "max" and v1 has -1."""
+    quotas = _read_cgroup_numbers("", "cpu.max") + _read_cgroup_numbers("cpu", "cpu.cfs_quota_us", "cpu.cfs_period_us")
+    return [quota // period for quota, period in quotas if quota > 0]
+
+
+def _list_memory_limits() -> list[int]:
+    files = (("", "memory.max"), ("", "memory.high"), ("memory", "memory.limit_in_bytes"))
+    return [limit for controller, name in files for (limit,) in _read_cgroup_numbers(controller, name)]
+
+
+def _read_cgroup_numbers(controller: str, *names: str) -> list[list[int]]:
+    """The numbers in the files ``names``, for this process's cgroup and each ancestor. ``controller`` is "" for v2.
+
+    A container may see its own cgroup as the root.
+    """
+    found = []
     with suppress(OSError):
-        own_path = Path((PROC / "self/cgroup").read_text().rpartition("0::")[2].strip().lstrip("/"))
-        for path in (own_path, *own_path.parents):
-            with suppress(OSError, ValueError):  # Without a limit, the quota is "max".
-                quota, period = map(int, (CGROUP_ROOT / path / "cpu.max").read_text().split())
-                limits.append(quota // period)
-    return limits
+        for line in (PROC / "self/cgroup").read_text().splitlines():
+            _, controllers, own = line.split(":", 2)
+            own_path = Path(own.lstrip("/"))
+            for path in (own_path, *own_path.parents) if controller in controllers.split(",") else ():
+                with suppress(OSError, ValueError):
+                    texts = [(CGROUP_ROOT / controller / path / name).read_text() for name in names]
+                    found.append([int(word) for text in texts for word in text.split()])
+    return found
 
 
 def _read_idle_and_total_ticks() -> tuple[int, int]:

@@ -34,3 +34,24 @@ def test_only_the_idle_time_of_allowed_cores_is_free(machine, monkeypatch):
     write_ticks([0] * 8, 0)
     monkeypatch.setattr(cores.time, "sleep", lambda seconds: write_ticks([10, 5, 0, 0, 10, 10, 10, 10], 10))
     assert cores.measure_free_cores() == 1.5
+
+
+def write_cgroup_files(machine, files):
+    (machine / "self/cgroup").write_text("5:memory:/outer\n4:cpu,cpuacct:/outer/inner\n0::/outer/inner\n")
+    for name, number in files.items():
+        (machine / "cgroup" / name).parent.mkdir(parents=True, exist_ok=True)
+        (machine / "cgroup" / name).write_text(f"{number}\n")
+
+
+@pytest.mark.parametrize("folder", ["cpu", "cpu/outer/inner"])
+@pytest.mark.parametrize(("quota", "usable"), [(-1, 4), (250_000, 2)])
+def test_the_quota_of_cgroup_v1_counts(machine, folder, quota, usable):
+    write_cgroup_files(machine, {f"{folder}/cpu.cfs_quota_us": quota, f"{folder}/cpu.cfs_period_us": 100_000})
+    assert cores.count_usable_cores() == usable
+
+
+@pytest.mark.parametrize("name", ["outer/memory.max", "outer/memory.high", "memory/outer/memory.limit_in_bytes"])
+def test_a_core_is_free_only_with_memory_for_a_process(machine, monkeypatch, name):
+    monkeypatch.setattr(os, "getloadavg", lambda: (0, 0, 0), raising=False)
+    write_cgroup_files(machine, {name: cores.PROCESS_BYTES})
+    assert cores.measure_free_cores() == 1
