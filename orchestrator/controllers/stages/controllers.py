@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
+from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import NODES, PODS, Kind
 from orchestrator.client.protocol import Response
@@ -71,7 +72,7 @@ class StageController(Controller):
         pending, now = self._pending_stages.get(key), self.now()
         if pending is None or pending.revision != view.revision:
             next_stage = (
-                self._lifecycle.choose_next_stage(view.object, self.context.random, now)
+                self._lifecycle.choose_next_stage(self.get_selectable_object(view), self.context.random, now)
                 if self.is_eligible(view)
                 else None
             )
@@ -90,6 +91,10 @@ class StageController(Controller):
         """Whether Stages may change the object."""
         return True
 
+    def get_selectable_object(self, view: View) -> Object:
+        """The object as the selectors of Stages see it."""
+        return view.object
+
     def on_stage_selected(self, view: View) -> None:
         """Called when a Stage has selected the object."""
 
@@ -106,7 +111,11 @@ class StageController(Controller):
         )
         stages = []
         for view in self.cache(STAGES).list():
-            if (view.spec.get("resourceRef") or {}).get("kind") != self.kind.kind:
+            kind = (view.spec.get("resourceRef") or {}).get("kind")
+            if self.kind == NODES and kind not in (PODS.kind, NODES.kind):  # One of the controllers reports it.
+                message = f"Podium plays only Stages for the kinds Pod and Node, not for {kind!r}"
+                self.event(STAGES, view, "UnsupportedStage", message, warning=True)
+            if kind != self.kind.kind:
                 continue
             try:
                 stage = parse_stage(view.object, template_functions)
@@ -180,6 +189,13 @@ class PodStageController(StageController, kind=PODS):
 
 
 class NodeStageController(StageController, kind=NODES):
+    def get_selectable_object(self, view: View) -> Object:
+        """KWOK gives its nodes the phase ``Running``, and its Stages select by that. A kubelet sets no phase."""
+        runtime = str((view.status.get("nodeInfo") or {}).get("containerRuntimeVersion"))
+        if not runtime.startswith("simulated:"):
+            return view.object
+        return view.object | {"status": {"phase": "Running", **view.status}}
+
     def on_stage_selected(self, view: View) -> None:
         self._claims.nodes.add(view.name)
 

@@ -165,3 +165,19 @@ async def test_a_wrong_stage_is_reported(cluster: Cluster) -> None:
     assert event.involvedObject.name == "odd"
     await cluster.apply(pod("web"))
     await cluster.wait("pod/web", "Ready")
+
+
+async def test_a_simulated_node_is_selected_by_the_phase_that_kwok_gives_its_nodes():
+    failure = {"statusTemplate": 'conditions: [{type: Ready, status: "False", reason: Staged}]'}
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+        await install_stages(cluster, stage("fail", "Node", (".status.phase", "In", "Running"), next=failure))
+        [node] = await cluster.list("nodes")
+        assert "Staged" in [condition.reason for condition in node.status.conditions]
+
+
+async def test_a_stage_for_another_kind_gets_an_event():
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+        await install_stages(cluster, stage("bind", "PersistentVolumeClaim", next={"delete": True}))
+        await cluster.advance(seconds=2)
+        [event] = [event for event in await cluster.list("events") if event.reason == "UnsupportedStage"]
+        assert "PersistentVolumeClaim" in event.message
