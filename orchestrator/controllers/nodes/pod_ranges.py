@@ -39,10 +39,24 @@ def needs_pod_cidr(node: View) -> bool:
 
 def iter_used_networks(node: View) -> Iterator[Network]:
     """The ranges that a node's machine uses already."""
-    published = (node.annotations.get(NETWORKS_ANNOTATION) or "").split(",")
-    for text in filter(None, (node.spec.get("podCIDR"), *published)):
-        if ":" not in text:
+    for text in _list_used_texts(node):
+        with suppress(ValueError):
             yield Network(text, strict=False)
+
+
+def describe_malformed_network(node: View) -> str:
+    """Why the ranges that a node's machine uses cannot be read; "" if they can."""
+    try:
+        for text in _list_used_texts(node):
+            ipaddress.ip_network(text, strict=False)
+    except ValueError as error:
+        return f"the annotation {NETWORKS_ANNOTATION} is malformed: {error}"
+    return ""
+
+
+def _list_used_texts(node: View) -> list[str]:
+    published = (node.annotations.get(NETWORKS_ANNOTATION) or "").split(",")
+    return list(filter(None, (node.spec.get("podCIDR"), *map(str.strip, published))))
 
 
 def iter_reached_networks(node: View) -> Iterator[Network]:
@@ -107,6 +121,9 @@ class NodeIpamController(Controller, kind=NODES):
         reached = {network for node in nodes for network in iter_reached_networks(node)}
         requests = []
         for node in waiting:
+            if problem := describe_malformed_network(node):
+                self.event(NODES, node, "CIDRAssignmentFailed", problem, warning=True)
+                continue
             free_range = find_free_range(used, reached, self._pool)
             if free_range is None:
                 self.event(

@@ -106,6 +106,12 @@ ranges:
       node local: {conditions: {Ready: false, DiskPressure: true}}
       expect: [patch node joined]
     a terminating node gets no range: {node joined: {deleting: true}, expect: []}
+    a malformed network of another node is ignored:
+      node local: {annotations: {podium.dev/networks: nonsense}}
+      expect: [patch node joined]
+    a malformed network fails its own node:
+      node joined: {annotations: {podium.dev/networks: nonsense}}
+      expect: [CIDRAssignmentFailed]
     an exhausted pool is reported:
       node local: {annotations: {podium.dev/networks: 10.0.0.0/8}}
       expect: [CIDRNotAvailable]
