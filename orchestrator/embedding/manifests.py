@@ -31,6 +31,23 @@ def load_manifests(manifest: Manifest, folder: Path | None = None) -> Iterator[m
 
     Text with a line break or ": " is YAML; other text is a path.
     """
+    return map(_check_empty_fields, _read_manifests(manifest, folder))
+
+
+def _check_empty_fields(manifest: manifests.Manifest) -> manifests.Manifest:
+    """YAML reads ``name:`` as null. As for kubectl, an empty namespace counts as not set."""
+    metadata = manifest.object["metadata"]
+    empty = {field for field in ("name", "namespace") if metadata.get(field, "") is None}
+    if metadata.get("name", "unset") in (None, "") and not metadata.get("generateName"):
+        line = f"line {manifest.locate_field(('metadata', 'name')).line}: " if manifest.text else ""
+        raise ManifestError(manifest.source, f"{line}metadata.name of the {manifest.object['kind']} is empty")
+    if not empty:
+        return manifest
+    kept = {key: value for key, value in metadata.items() if key not in empty}
+    return manifest._replace(object={**manifest.object, "metadata": kept})
+
+
+def _read_manifests(manifest: Manifest, folder: Path | None) -> Iterator[manifests.Manifest]:
     if isinstance(manifest, Mapping | Model):
         yield from _flatten_object(convert_object(manifest))
     elif isinstance(manifest, Path) or (isinstance(manifest, str) and not _is_yaml_text(manifest)):

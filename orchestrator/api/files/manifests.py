@@ -100,7 +100,7 @@ def describe_missing_identity(document: Any, *, require_name: bool = True) -> st
     if not isinstance(metadata, dict) or (require_name and not (metadata.get("name") or metadata.get("generateName"))):
         return f"expected metadata with a name in the {kind}"
     for field in ("name", "namespace"):
-        if not isinstance(metadata.get(field) or "", str):
+        if not isinstance(metadata.get(field), str | None):
             return f"metadata.{field} must be text, but is {describe_value(metadata[field])}; put it in quotes"
     return ""
 
