@@ -9,9 +9,13 @@ from typing import Any
 
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.limits import (
+    MANAGED_FIELDS_DEPTH,
+    MAX_DEPTH,
+    MAX_VALUES,
     GrowthCounter,
     LimitError,
     check_document,
+    measure_document,
 )
 
 MAX_OPERATIONS = 10_000
@@ -55,10 +59,25 @@ def apply(doc: Any, patch: Any) -> Any:
     try:
         for operation in patch:
             _apply_operation(root, operation, copies)
-        check_document(root[0])  # Operations can nest values, each of which is within the limits, into each other.
+        _check_result(doc, root[0])
     except LimitError as error:
         raise PatchLimitError(error) from error
     return root[0]
+
+
+def _check_result(doc: Any, result: Any) -> None:
+    """Operations can nest values, each of which is within the limits, into each other.
+
+    A document that exceeded the limits before may be patched if it does not grow.
+    """
+    try:
+        check_document(result)
+    except LimitError:
+        before, after = measure_document(doc), measure_document(result)
+        if after.values > max(before.values, MAX_VALUES) or after.depth > max(before.depth, MAX_DEPTH):
+            raise
+        if before.values <= MAX_VALUES and before.depth <= MAX_DEPTH + MANAGED_FIELDS_DEPTH:
+            raise
 
 
 def _get_json_type_name(patch: Any) -> str:

@@ -54,6 +54,8 @@ def _fit_size_limits(write: Write, encoded: EncodedObject) -> EncodedObject:
         unmanaged = omit_managed_fields(write.new)
         if not _is_too_large(write, unmanaged, encoded := encode(unmanaged)):
             return encoded
+    elif _shrinks_content(write, encoded):
+        return encoded
     raise errors.too_large(f"a stored object may have at most {MAX_BYTES} bytes and {MAX_VALUES} values")
 
 
@@ -61,9 +63,18 @@ def _is_too_large(write: Write, obj: Object | None, encoded: EncodedObject) -> b
     size = encoded.count_bytes()
     if size < MAX_VALUES or (size <= MAX_BYTES and measure_document(obj).values <= MAX_VALUES):
         return False
-    if write.current is None or write.old is None or size > sum(map(len, write.current.parts)):
+    if write.current is None or write.old is None or size > max(MAX_BYTES, sum(map(len, write.current.parts))):
         return True
     return measure_document(obj).values > max(MAX_VALUES, measure_document(write.old).values)
+
+
+def _shrinks_content(write: Write, encoded: EncodedObject) -> bool:
+    """Whether an apply grows only the managed fields of an object. Those may exceed the limits once more."""
+    if write.current is None or write.old is None or encoded.count_bytes() > 2 * MAX_BYTES:
+        return False
+    new, old = omit_managed_fields(write.new), omit_managed_fields(write.old)
+    is_smaller = encode(new).count_bytes() < encode(old).count_bytes()
+    return is_smaller and measure_document(write.new).values <= 2 * MAX_VALUES
 
 
 def _is_revision(text: str) -> bool:

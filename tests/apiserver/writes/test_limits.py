@@ -171,3 +171,29 @@ async def test_the_error_for_a_patch_quotes_neither_the_patch_nor_the_object_at_
         response = await api.patch("secrets", "a", patch, patch_type, options=APPLYING)
         assert response.code in (400, 422)
         assert b"tiger" not in response.body
+
+
+async def store_widget(api, spec):
+    await install_widgets(api)
+    await api.create("widgets", widget({}))
+    [stored] = (await api.store.ask(Get(["example.com/widgets/default/a"]))).values
+    rest = {"apiVersion": "example.com/v1", "kind": "Widget", "spec": spec}
+    await api.store.ask(Batch([Change(stored.key, (None, None, encode(rest)), stored.mod_revision)]))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("large", [lambda: "x" * MAX_BYTES, lambda: [0] * MAX_VALUES], ids=["bytes", "values"])
+@pytest.mark.parametrize(
+    ("patch", "kind"),
+    [
+        ({"spec": {"b": "x"}}, PatchType.MERGE),
+        ([{"op": "remove", "path": "/spec/b"}], PatchType.JSON),
+        (widget({"b": "x"}), PatchType.APPLY),
+    ],
+    ids=["merge", "json", "apply"],
+)
+async def test_every_kind_of_patch_may_shrink_an_object_beyond_the_limits(large, patch, kind):
+    async with start_api_server() as api:
+        await store_widget(api, {"a": large(), "b": "xx"})
+        options = Options(field_manager="another", force=kind is PatchType.APPLY)
+        assert (await api.patch("widgets", "a", patch, kind, options=options)).code == 200
