@@ -12,12 +12,13 @@ from h2.connection import H2Connection
 from h2.errors import ErrorCodes
 from h2.events import ConnectionTerminated, DataReceived, Event, StreamReset
 from h2.exceptions import ProtocolError
-from h2.frame_buffer import FrameBuffer
+from h2.frame_buffer import CONTINUATION_BACKLOG, FrameBuffer
 from h2.stream import StreamState
 from hyperframe.frame import DataFrame, Frame, GoAwayFrame, HeadersFrame, PriorityFrame, WindowUpdateFrame
 
 from orchestrator.http.http2.header_coding import LiteralEncoder, TupleDecoder
 
+FULL_FRAME_BYTES = 16 * 1024
 WINDOW_UPDATE_START = b"\0\0\4\x08"
 WINDOW_UPDATE_BYTES = 13
 """The frame consists of its length and type, one byte of flags, the stream's number and the increment."""
@@ -25,6 +26,15 @@ WINDOW_UPDATE_BYTES = 13
 
 class TolerantFrameBuffer(FrameBuffer):
     """Passes on a stream's WINDOW_UPDATE of zero, which hyperframe refuses to parse."""
+
+    def _update_header_buffer(self, f: Frame | None) -> Frame | None:
+        """h2 ends the connection at a number of frames that a head reaches just before its limit. A head in full frames
+        is read on, so that it can be refused with 431."""
+        frames: list[Any] = self._headers_buffer
+        if len(frames) == CONTINUATION_BACKLOG and len(frames[-1].data) >= FULL_FRAME_BYTES:
+            last = frames.pop()
+            frames[-1].data = b"".join((frames[-1].data, last.data))
+        return super()._update_header_buffer(f)
 
     def __next__(self) -> Frame:
         try:

@@ -28,10 +28,12 @@ from orchestrator.http.limits.table import (
     CALLER_STREAMS,
     CALLER_UNREAD,
     HEAD_SIZE,
+    HEADER_SIZE,
     LARGE_HEAD_BYTES,
     LARGE_HEADS,
     MAX_ADDRESS_STREAMS,
     MAX_HEAD_BYTES,
+    MAX_HEADER_BYTES,
     MAX_STREAMS,
     MAX_UNFINISHED,
     STREAM_WINDOW,
@@ -235,9 +237,13 @@ class ServerConnection(Http2Connection):
             return False
         return self._caller is not None or self._usage.admits_unidentified_stream(len(self._tasks))
 
-    def _find_exceeded_limit(self, exchange: StreamProtocolAdapter, head_bytes: int) -> Limit | None:
-        if head_bytes > MAX_HEAD_BYTES:
+    def _find_exceeded_limit(self, exchange: StreamProtocolAdapter, fields: list[Any]) -> Limit | None:
+        if (head_bytes := sum(map(len, chain.from_iterable(fields)))) > MAX_HEAD_BYTES:
             return HEAD_SIZE
+        if head_bytes > MAX_HEADER_BYTES and any(
+            len(value) > MAX_HEADER_BYTES for name, value in fields if name != b":path"
+        ):
+            return HEADER_SIZE
         if self._has_user:  # The handler counts the stream for its own user.
             return None
         if self._caller is not None and self._usage.streams >= MAX_ADDRESS_STREAMS:
@@ -255,7 +261,7 @@ class ServerConnection(Http2Connection):
             stream.close(ErrorCodes.PROTOCOL_ERROR)
         else:
             exchange = StreamProtocolAdapter(stream, self, self._initial_usage)
-            limit = self._find_exceeded_limit(exchange, sum(map(len, chain.from_iterable(event.headers))))
+            limit = self._find_exceeded_limit(exchange, event.headers)
             if limit is None:
                 self._start_handler(exchange, message, has_body=event.stream_ended is None)
                 return

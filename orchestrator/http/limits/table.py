@@ -55,6 +55,7 @@ class Limit(NamedTuple):
 
 
 HEAD_SIZE = Limit("size of the request line and headers", MAX_HEAD_BYTES, 431, 431)
+HEADER_SIZE = Limit("size of one header", MAX_HEADER_BYTES, 431, 431)
 LARGE_HEADS = Limit("requests whose headers exceed 64 KiB, until their user is known", MAX_LARGE_HEADS, 429, 429)
 CALLER_STREAMS = Limit("HTTP/2 streams of one caller", MAX_ADDRESS_STREAMS, None, 429)
 CALLER_UNREAD = Limit("HTTP/2 request data of one caller that is buffered", MAX_ADDRESS_UNREAD_BYTES, None, 429)
@@ -63,7 +64,7 @@ LIMITS = (
     Limit("request data of one stream that is buffered", STREAM_WINDOW, None, "wait"),
     Limit("request data of all streams that is buffered", MAX_UNREAD, None, "wait"),
     HEAD_SIZE,
-    Limit("size of one header", MAX_HEADER_BYTES, 400, None),
+    HEADER_SIZE,
     LARGE_HEADS,
     CALLER_STREAMS,
     CALLER_UNREAD,

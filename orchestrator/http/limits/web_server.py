@@ -19,6 +19,7 @@ from typing import Any, Protocol, cast
 from aiohttp import EMPTY_PAYLOAD, StreamReader, web
 from aiohttp.abc import AbstractStreamWriter
 from aiohttp.http import HttpProcessingError, RawRequestMessage
+from aiohttp.http_exceptions import BadHttpMessage, LineTooLong
 
 from orchestrator.http.limits.connections import AcceptedSocket, ConnectionTable
 from orchestrator.http.limits.listener import Listener
@@ -26,6 +27,7 @@ from orchestrator.http.limits.progress import FindProgress, ReadProgress, StallT
 from orchestrator.http.limits.refusal_log import RefusalLog
 from orchestrator.http.limits.table import (
     HEAD_SIZE,
+    HEADER_SIZE,
     LARGE_HEAD_BYTES,
     LARGE_HEADS,
     LINGER_SECONDS,
@@ -209,6 +211,13 @@ class LimitedConnection(web.RequestHandler):
         waiting = self._get_waiting_requests()
         continues_body = not (waiting[-1][1] if waiting else self._body).is_eof()
         awaited_head = not self._is_serving and not waiting
+        if (room := MAX_HEAD_BYTES - self._head_bytes) < len(data) and awaited_head and not self._is_switched:
+            if room > 0:  # The parser must not see the end of a head that is too large.
+                self.data_received(data[:room])
+                self.data_received(data[room:])
+            elif not room:
+                self._count_head_bytes(len(data))
+            return
         super().data_received(data)
         if self._is_switched or not data:
             return
@@ -217,6 +226,15 @@ class LimitedConnection(web.RequestHandler):
                 self._read_deadline.set(STALL_SECONDS)
         elif not (awaited_head and self._get_waiting_requests()):
             self._count_head_bytes(len(data))
+
+    def handle_error(
+        self, request: web.BaseRequest, status: int = 500, exc: BaseException | None = None, message: str | None = None
+    ) -> web.StreamResponse:
+        if isinstance(exc, LineTooLong):
+            status, message = HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, HEADER_SIZE.message.decode()
+        elif isinstance(exc, BadHttpMessage) and "Too many headers" in exc.message:
+            status = HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE
+        return super().handle_error(request, status, exc, message)
 
     def _get_waiting_requests(self) -> Sequence[tuple[object, StreamReader]]:
         """The heads and bodies of requests whose handlers have not started.
@@ -284,7 +302,9 @@ class LimitedConnection(web.RequestHandler):
     def _expire_read(self) -> None:
         if self.transport is None:
             return
-        if self._is_idle and self.transport.get_write_buffer_size():  # ``close`` would wait for the client to read.
+        is_refused = self._head_bytes > MAX_HEAD_BYTES
+        # ``close`` would wait for the client to read.
+        if is_refused or (self._is_idle and self.transport.get_write_buffer_size()):
             self._abort()
         elif self._is_idle:
             self.force_close()
@@ -302,6 +322,9 @@ class LimitedConnection(web.RequestHandler):
             retry = "Retry-After: 1\r\n" if status == HTTPStatus.TOO_MANY_REQUESTS else ""
             head = f"HTTP/1.1 {status} {HTTPStatus(status).phrase}\r\n{retry}Connection: close\r\n"
             self.transport.write(b"%bContent-Length: %d\r\n\r\n%b" % (head.encode(), len(text), text))
+            if status == HEAD_SIZE.http1:  # A reset would destroy the response of a client that is still sending.
+                self._read_deadline.set(LINGER_SECONDS)
+                return
         self._abort()
 
     def _abort(self) -> None:

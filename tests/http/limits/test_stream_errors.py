@@ -5,12 +5,14 @@ from h2.errors import ErrorCodes
 from hyperframe.frame import DataFrame, HeadersFrame, PriorityFrame, WindowUpdateFrame
 
 from orchestrator.http.http2.connection import CONNECTION_WINDOW
+from orchestrator.http.http2.header_coding import LiteralEncoder
 from orchestrator.http.http2.usage import AddressUsage
 from orchestrator.http.limits.table import (
     LARGE_HEAD_BYTES,
     LINGER_SECONDS,
     MAX_ADDRESS_STREAMS,
     MAX_HEAD_BYTES,
+    MAX_HEADER_BYTES,
     MAX_LARGE_HEADS,
     STREAM_WINDOW,
 )
@@ -145,4 +147,16 @@ async def test_a_head_beyond_the_limit_gets_431(count, status):
             caller.open_stream("/", end=True, headers=[("x", "a" * 2000)] * count),
         )
         assert (await caller.exchange_frames(), caller.statuses) == ([], {long: status})
+        await assert_stream_continues(caller, neighbour)
+
+
+@pytest.mark.parametrize(
+    "headers", [[("x", "~" * (MAX_HEADER_BYTES + 1))], [("x", "~" * 60_000)] * 18], ids=["one", "all"]
+)
+async def test_large_headers_that_do_not_compress_get_431(headers):
+    async with start_server() as (_, _, clients):
+        caller = Http2Caller(clients.connect())
+        caller.frames.encoder = LiteralEncoder()
+        neighbour, long = caller.open_stream("/"), caller.open_stream("/", end=True, headers=headers)
+        assert (await caller.exchange_frames(), caller.statuses) == ([], {long: 431})
         await assert_stream_continues(caller, neighbour)

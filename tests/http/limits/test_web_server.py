@@ -113,9 +113,11 @@ async def test_a_head_has_a_limited_size():
         assert await allowed.read_status() == 200
         refused = await clients.connect().send(start.ljust(MAX_HEAD_BYTES + 1, b"y"))
         assert await refused.read_status() == 431
+        complete = await clients.connect().send(start.ljust(MAX_HEAD_BYTES, b"y") + b"\r\n\r\n")
+        assert await complete.read_status() == 431
 
 
-@pytest.mark.parametrize(("size", "status"), [(MAX_HEADER_BYTES - 1, 200), (MAX_HEADER_BYTES + 1, 400)])
+@pytest.mark.parametrize(("size", "status"), [(MAX_HEADER_BYTES - 1, 200), (MAX_HEADER_BYTES + 1, 431)])
 async def test_a_header_has_a_limited_size_and_a_bad_request_is_not_logged(size, status, caplog):
     async with start_server() as (_, _, clients):
         client = await clients.connect().send(GET[:-2] + b"X: %s\r\n\r\n" % (b"x" * size))
