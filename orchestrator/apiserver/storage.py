@@ -109,13 +109,17 @@ class StoreClient:
         revision: int = 0,
         fields: Mapping[str, str] | None = None,
         count_only: bool = False,
+        max_bytes: int = 0,
     ) -> RangeReply:
-        """Read a range at one revision. A long range takes several messages, so that other tasks run meanwhile."""
+        """Read a range at one revision. A long range takes several messages, so that other tasks run meanwhile.
+
+        With ``max_bytes``, the reply ends at about that size.
+        """
         request = Range(prefix, after, limit, revision, dict(fields or {}), count_only, counted=not fields)
         if count_only:
             return await self._read_range(request)
-        first = await self._read_range(replace(request, max_bytes=RANGE_SLICE_BYTES))
-        if not first.more:
+        first = await self._read_range(replace(request, max_bytes=max_bytes or RANGE_SLICE_BYTES))
+        if max_bytes or not first.more:
             return first
         try:
             return await self._read_remaining_slices(request, first)

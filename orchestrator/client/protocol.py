@@ -72,6 +72,8 @@ class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     """Read from the recorded history at this revision. Not a parameter of the Kubernetes API."""
     unless: tuple[int, int] | None = None
     """The ``stamp`` of an earlier list: if it is unchanged, the response omits the items. Not in the Kubernetes API."""
+    max_bytes: int = 0
+    """A list whose objects are larger fails with 413 before all of them are read. Not in the Kubernetes API."""
 
 
 class Identity(msgspec.Struct, frozen=True, array_like=True, gc=False):

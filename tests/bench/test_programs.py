@@ -27,6 +27,7 @@ BENCHMARKS = {
     "growth": ("deployments", r"deployments +\d", ""),
     "kubelet": ("--pods 2 --samples 1 --rounds 1", r"Job complete, s +\d", "containerd nft"),
     "idle": ("--minutes 1 --nodes 1 --runtime simulated", r"minute 1: .*\{1: \d", ""),
+    "memory_bounds": ("lists-http2", r"\+\d+ MiB", ""),
     "reconcile": ("100x1000 --pods 10", r"pods", ""),
     "router": ("--seconds 1 --rounds 1", r"podium / nginx.*\d", "wrk nginx"),
     "rules": ("--services 10", r"services 10", ""),

@@ -6,6 +6,7 @@ import asyncio
 import contextvars
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from http import HTTPStatus
 from urllib.parse import urlencode
 
 from actors import Context
@@ -80,12 +81,19 @@ class RequestAuditor:
             self._new_id(), _build_request_uri(request), agent=COMPONENT, received=self._clock.time()
         )
         record = AuditRecord(decision, identity, attributes, origin, request.body, {})
-        self._emit_event(record, RECEIVED)
+        if request.options.max_bytes:  # A list that turns out to be large is sent again, and is recorded then.
+            record.is_tentative = True
+        else:
+            self._emit_event(record, RECEIVED)
         return record
 
     def finish_records(self, records: Sequence[AuditRecord | None], responses: Sequence[Response]) -> None:
         for record, response in zip(records, responses, strict=True):
-            if record is not None:
+            if record is not None and not (
+                record.is_tentative and response.code == HTTPStatus.REQUEST_ENTITY_TOO_LARGE
+            ):
+                if record.is_tentative:
+                    self._emit_event(record, RECEIVED)
                 stage = STARTED if record.attributes.verb == Verb.WATCH else COMPLETE
                 self._emit_event(record, stage, self._build_outcome(record, response))
 

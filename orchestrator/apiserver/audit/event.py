@@ -34,6 +34,8 @@ class AuditRecord(msgspec.Struct, eq=False):
     body: bytes = b""
     """The object or patch of the request, in MessagePack."""
     annotations: dict[str, str] = {}
+    is_tentative: bool = False
+    """Whether the request is recorded only when its response shows that it will not be sent again."""
 
     def annotate_access(self, access: AccessDecision) -> None:
         self.annotations |= {

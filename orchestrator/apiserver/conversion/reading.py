@@ -56,9 +56,16 @@ class ConvertingStoreClient(StoreClient):
         revision: int = 0,
         fields: Mapping[str, str] | None = None,
         count_only: bool = False,
+        max_bytes: int = 0,
     ) -> RangeReply:
         reply = await self._stored.range(
-            prefix, after=after, limit=limit, revision=revision, fields=fields, count_only=count_only
+            prefix,
+            after=after,
+            limit=limit,
+            revision=revision,
+            fields=fields,
+            count_only=count_only,
+            max_bytes=max_bytes,
         )
         return msgspec.structs.replace(reply, values=await self.convert_values(reply.values))
 

@@ -16,6 +16,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.definitions import CatalogReplica
+from orchestrator.apiserver.http.limits.list_memory import ListClaim, ListMemory
 from orchestrator.apiserver.http.limits.slow_readers import SEND_TURN_SECONDS
 from orchestrator.apiserver.http.limits.turns import TimedTurn
 from orchestrator.apiserver.http.paths import ResourcePath, parse_resource_path
@@ -40,6 +41,7 @@ class ServerState:
     definitions: CatalogReplica
     offloader: Offloader
     pending_writes: PendingWrites
+    list_memory: ListMemory
 
 
 @dataclass(slots=True)
@@ -56,7 +58,9 @@ class Exchange:
     session_token: str = ""
     """The caller's token, if the caller is a session of the web page."""
     turn: TimedTurn | None = None
-    """The turn of a list or watch, which ends when the objects have been sent."""
+    """The turn of a watch that resumes, which ends when the watch has started."""
+    list_claim: ListClaim | None = None
+    """The memory of a list, or of the initial objects of a watch."""
     changed_nothing: bool = False
     """Whether the request was a write that succeeded without changing its object."""
 
@@ -73,6 +77,8 @@ class Exchange:
     def end_turn(self) -> None:
         if self.turn is not None:
             self.turn.release()
+        if self.list_claim is not None:
+            self.server.list_memory.release(self.list_claim)
 
 
 Handler = Callable[[Exchange], Coroutine[Any, Any, web.StreamResponse]]

@@ -23,7 +23,6 @@ from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quoting import quote
-from orchestrator.apiserver.authorization.rbac import SUPERUSERS
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
@@ -57,9 +56,11 @@ from orchestrator.apiserver.http.encoding.responses import (
 from orchestrator.apiserver.http.history import AT, find_revision, require_historical_read, serve_historical_read
 from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.limits.bodies import BodyGate, WriteRefused, read_body
+from orchestrator.apiserver.http.limits.list_memory import ListClaim, ListMemory
 from orchestrator.apiserver.http.limits.slow_readers import (
     BUILD_TURN_SECONDS,
     WRITE_BYTES,
+    LargeResponse,
     SlowReaderMonitor,
 )
 from orchestrator.apiserver.http.metrics import REPORT_PATH, DegradationMetrics, FetchDegradations
@@ -199,7 +200,9 @@ class HttpServer(Actor):
         self._definitions = CatalogReplica(self.context, self._api, self._local_reads, schema)
         self._streams = self._definitions.streams
         self._offloader = Offloader(self.context.clock)
-        self._state = ServerState(self, self._api, self._config, self._definitions, self._offloader, PendingWrites())
+        self._state = ServerState(
+            self, self._api, self._config, self._definitions, self._offloader, PendingWrites(), ListMemory()
+        )
         self._items = ItemCollector(self.context)
         self._bodies = BodyGate(self._api, self.context.random)
         self._slow_readers = SlowReaderMonitor()
@@ -298,18 +301,27 @@ class HttpServer(Actor):
         exchange = Exchange(self._state, request, request.headers.get("Audit-Id") or self._generate_audit_id(), path)
         try:
             response = await handler(exchange)
-            if isinstance(response, web.Response) and _has_large_body(response) and request.method != "HEAD":
-                user = "" if exchange.identity is None else exchange.identity.user
-                exchange.begin_sending()
+            if isinstance(response, web.Response) and isinstance(body := response.body, bytes):
+                if len(body) <= WRITE_BYTES:
+                    return response
+                response = LargeResponse(response.status, response.headers, [body])
+                del body  # An equal body of another list may replace it.
+            if isinstance(response, LargeResponse) and request.method != "HEAD":
                 self._state.pending_writes.release(request)
-                return await self._slow_readers.send_large_response(
-                    request, user, response, is_list=exchange.turn is not None
-                )
+                await self._send_large_response(exchange, response)
             return response
         finally:
             exchange.end_turn()
             if request.method != "GET":
                 self._state.pending_writes.release(request)
+
+    async def _send_large_response(self, exchange: Exchange, response: LargeResponse) -> None:
+        user, claim = "" if exchange.identity is None else exchange.identity.user, exchange.list_claim
+        if claim is not None:
+            await self._state.list_memory.hold(claim, response.pieces, len, 2 * WRITE_BYTES)
+        await self._slow_readers.send_large_response(
+            exchange.request, user, response, claim.added_bytes if claim else 0
+        )
 
     def _generate_audit_id(self) -> str:
         text = f"{self.context.random.getrandbits(128):032x}"
@@ -373,7 +385,7 @@ class HttpServer(Actor):
             if not api_request.body and parse_boolean(request.query.get(UNSAFE_OPTION, "false")):
                 api_request = msgspec.structs.replace(api_request, body=encode_part({UNSAFE_OPTION: True}))
         if verb is Verb.LIST or (verb is Verb.WATCH and starts_with_current_state(api_request.options)):
-            exchange.turn = await self._slow_readers.take_list_turn(who.user, exempt=SUPERUSERS in who.groups)
+            exchange.list_claim = ListClaim(who)
         elif verb is Verb.WATCH:
             exchange.turn = await self._slow_readers.take_turn(who.user, BUILD_TURN_SECONDS)
         past = None if moment is None else await find_revision(exchange, moment)
@@ -403,7 +415,8 @@ class HttpServer(Actor):
                 exchange, message, encoder, self._slow_readers, self._items, audit_id, sink, note_list
             )
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
-        response = await self._items.fetch_response(lambda call: self.call_api_server(request, call, seconds), message)
+        ask = partial(self._items.fetch_response, lambda call: self.call_api_server(request, call, seconds))
+        response = await self._state.list_memory.fetch_list(exchange.list_claim, ask, message, entry)
         exchange.changed_nothing = response.changed_nothing
         if verb is Verb.LIST:
             self._note_list(resource, form, response)
@@ -446,7 +459,7 @@ class HttpServer(Actor):
         resource: Resource,
         now: float | None = None,
         entry: ListCacheEntry | None = None,
-    ) -> web.Response:
+    ) -> web.StreamResponse:
         now = self.context.clock.time() if now is None else now
         return await build_http_response(response, view, resource, self._cache, now, self._offloader, entry)
 
@@ -490,10 +503,6 @@ class HttpServer(Actor):
                 )
         encoded, problems, order = body
         return Request(verb, path.target, encoded, kind, options, problems=problems, order=order)
-
-
-def _has_large_body(response: web.Response) -> bool:
-    return isinstance(response.body, bytes) and len(response.body) > WRITE_BYTES
 
 
 def with_field_manager(options: Options, manager: str) -> Options:

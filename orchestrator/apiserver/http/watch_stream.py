@@ -10,12 +10,13 @@ from typing import Any
 from aiohttp import web
 
 from actors import Actor, LoopClock, Mailbox, temporary
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.encoding.gzip_stream import GzipStream
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF
 from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, encode_watch_frame
 from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, GZIP_HEADERS, ResponseFormat
+from orchestrator.apiserver.http.limits.list_memory import ListClaim, ListMemory
 from orchestrator.apiserver.http.limits.slow_readers import MonitoredStream, SlicingStream, SlowReaderMonitor, Stream
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.apiserver.http.watching import (
@@ -33,6 +34,8 @@ from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT
 
 WATCH_SECONDS = 1800.0
 """The minimum duration of a watch without ``timeoutSeconds``. The actual one is random, up to twice as long."""
+ENCODING_BYTES = 2 * 1024 * 1024
+"""The memory of the slice of its initial objects that a watch is sending."""
 SENT_AS_EVENT = (410, 504)
 """A watch from a resourceVersion that has expired, or does not exist yet, is answered with 200 and an ERROR event. Only
 then do clients list again; they take an HTTP error for a failure of the server."""
@@ -58,12 +61,15 @@ async def stream_watch(
         sink = await context.spawn(make_sink, frames, restart=temporary, mailbox=Mailbox(DEFAULT_WATCH_CREDIT * 2))
         try:
             message = ApiRequest(call.identity, call.request, sink, origin=call.origin)
-            response = await items.fetch_response(partial(api.ask, timeout=REQUEST_SECONDS), message)
+            ask = partial(items.fetch_response, partial(api.ask, timeout=REQUEST_SECONDS))
+            response = await exchange.server.list_memory.fetch_list(exchange.list_claim, ask, message, encoder.entry)
             if response.code in SENT_AS_EVENT:
                 return await send_watch_error(request, encoder.view, decode_status(response), audit_id)
             if response.code >= 400:
                 return response
             on_accepted(response)
+            if exchange.list_claim is not None:
+                await _hold_initial_objects(exchange.server.list_memory, exchange.list_claim, response, encoder)
             options = call.request.options
             gzip_stream: GzipStream | None = None
 
@@ -83,6 +89,7 @@ async def stream_watch(
                 LoopClock(),  # the client waits in real time, even if the cluster's clock is virtual
                 end_initial_events,
                 exchange.server.pending_writes,
+                exchange.list_claim.added_bytes if exchange.list_claim else 0,
             )
 
             async def write_events(stream: Stream) -> None:
@@ -105,6 +112,17 @@ async def stream_watch(
             await context.stop_child(sink)
             while not frames.empty():  # The stopped actor keeps the queue until the garbage collector's next pass.
                 frames.get_nowait()
+
+
+async def _hold_initial_objects(
+    memory: ListMemory, claim: ListClaim, response: Response, encoder: WatchEventEncoder
+) -> None:
+    if not response.items and encoder.entry is not None:  # The objects come from the list cache.
+        await memory.hold(claim, encoder.entry.list_runs(), len, ENCODING_BYTES)
+        return
+    await memory.hold(claim, response.items or [], EncodedObject.count_bytes, ENCODING_BYTES)
+    if 2 * (claim.added_bytes - claim.buffer_bytes) < sum([shared.size for shared in claim.held]):
+        encoder.entry = None  # Otherwise each of the watches that share the objects collects its own cache entry.
 
 
 def _marks_initial_end(exchange: Exchange, options: Options) -> bool:

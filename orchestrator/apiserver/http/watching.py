@@ -110,7 +110,9 @@ class WatchEventEncoder:
             return
         if self.view.shard is None and self.view.media.as_kind != "Table":
             async for texts in encode_items(response, self.form, self.cache, self.entry, self.offloader):
-                yield b"".join([self._frame_event(b"ADDED", text) for text in texts])
+                data = b"".join([self._frame_event(b"ADDED", text) for text in texts])
+                texts.clear()  # The client may take long to read the data.
+                yield data
             return
         async for batch in iter_slices(response.items, EncodedObject.count_bytes):
             async for data in self.encode_events((b"ADDED", item) for item in batch):
@@ -204,12 +206,16 @@ class WatchWriter:
     clock: Any
     on_initial_events_sent: Callable[[], None]
     pending_writes: PendingWrites
+    list_bytes: int
+    """What large initial objects do not share with earlier lists; 0 if they are small."""
     _current_bytes: int | None = None
     """The size of the frame or of the initial objects that are being written; None if not computed yet."""
 
     def count_pending_bytes(self) -> int:
         """The memory that the watch holds for its client."""
-        if self._current_bytes is None:
+        if self._current_bytes is None and self.list_bytes:
+            self._current_bytes = self.list_bytes
+        elif self._current_bytes is None:
             self._current_bytes = sum(len(part) for item in self.response.items or () for part in item.parts())
             self._current_bytes += self.encoder.entry.count_bytes() if self.encoder.entry else 0
         return self._current_bytes + self.frames.queued_bytes

@@ -14,7 +14,6 @@ from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selec
 from orchestrator.apiserver.storage import COMPACTED_LIST, INEXACT, StoreClient, to_encoded_object
 from orchestrator.client.protocol import Response
 from orchestrator.store.mvcc.fields import fields_match
-from orchestrator.store.protocol import Value
 
 PAGE_OF_SELECTED = 1000
 """The most keys per store read while a list with a limit searches for objects that match its selectors."""
@@ -28,8 +27,8 @@ async def list_objects(storage: StoreClient, call: Call) -> Response:
         if selectors.name:
             return await list_by_name(storage, call, selectors, page.revision)
         if call.options.limit and not selectors.matches_everything:
-            return await _list_filtered_page(storage, call, selectors, page)
-        return await _list_page(storage, call, selectors, page)
+            return await _list_filtered_page(storage, call, selectors, page, call.options.limit)
+        return await list_page(storage, call, selectors, page, call.options.limit)
     except errors.StatusError as error:
         if error.reason != "Expired":
             raise
@@ -93,7 +92,10 @@ def _get_start_page(call: Call) -> PagePosition:
     return PagePosition(requested if exact else 0, "")
 
 
-async def _list_page(storage: StoreClient, call: Call, selectors: RequestSelectors, page: PagePosition) -> Response:
+async def list_page(
+    storage: StoreClient, call: Call, selectors: RequestSelectors, page: PagePosition, limit: int
+) -> Response:
+    """Read at most ``limit`` objects, or all for 0, and select among them."""
     from_now = not page.revision and not page.after
     if from_now and (unchanged := await confirm_unchanged(storage, call, selectors)) is not None:
         _require_not_older(call, unchanged.revision)
@@ -101,11 +103,16 @@ async def _list_page(storage: StoreClient, call: Call, selectors: RequestSelecto
     reply = await storage.range(
         call.prefix,
         after=page.after,
-        limit=call.options.limit,
+        limit=limit,
         revision=page.revision,
         fields=selectors.indexed,
+        max_bytes=call.options.max_bytes,
     )
     _require_not_older(call, reply.revision)
+    if reply.more and len(reply.values) != limit:  # ``max_bytes`` has ended the reply.
+        if selectors.matches_everything:
+            raise _build_size_error(call)
+        return await _list_filtered_page(storage, call, selectors, page, limit)
     items = await selectors.select_objects(reply.values)
     if not reply.more:
         stamp = stamp_list(call, reply.compute_stamp()) if from_now else None
@@ -145,26 +152,27 @@ def _require_not_older(call: Call, revision: int) -> None:
 
 
 async def _list_filtered_page(
-    storage: StoreClient, call: Call, selectors: RequestSelectors, page: PagePosition
+    storage: StoreClient, call: Call, selectors: RequestSelectors, page: PagePosition, limit: int
 ) -> Response:
     """Read until the page is full or the list ends."""
-    limit = call.options.limit
-    matched_values: list[Value] = []
+    max_bytes, last_key, size = call.options.max_bytes, "", 0
     items: list[EncodedObject] = []
     revision, after = page.revision, page.after
     read_limit = min(limit + 1, PAGE_OF_SELECTED) if limit > 0 else PAGE_OF_SELECTED
     while True:
         reply = await storage.range(
-            call.prefix, after=after, limit=read_limit, revision=revision, fields=selectors.indexed
+            call.prefix, after=after, limit=read_limit, revision=revision, fields=selectors.indexed, max_bytes=max_bytes
         )
         _require_not_older(call, reply.revision)
         revision = reply.revision
         for value in await selectors.select_values(reply.values):
-            if len(items) == limit:
-                token = encode_continue_token(revision, matched_values[-1].key, call.prefix)
+            if limit and len(items) == limit:
+                token = encode_continue_token(revision, last_key, call.prefix)
                 return Response(200, revision, items=items, continue_token=token)
             items.append(to_encoded_object(value))
-            matched_values.append(value)
+            last_key, size = value.key, size + items[-1].count_bytes()
+            if 0 < max_bytes < size:
+                raise _build_size_error(call)
         if not reply.more:
             return Response(200, revision, items=items)
         after, read_limit = reply.values[-1].key, min(2 * read_limit, PAGE_OF_SELECTED)
@@ -173,13 +181,20 @@ async def _list_filtered_page(
 async def list_by_name(storage: StoreClient, call: Call, selectors: RequestSelectors, revision: int = 0) -> Response:
     """Serve a list that selects one name. It reads a single key, unless it covers all namespaces."""
     if call.resource.namespaced and not call.namespace:
-        reply = await storage.range(call.prefix, revision=revision, fields=selectors.indexed_with_name)
+        fields, max_bytes = selectors.indexed_with_name, call.options.max_bytes
+        reply = await storage.range(call.prefix, revision=revision, fields=fields, max_bytes=max_bytes)
+        if reply.more:
+            raise _build_size_error(call)
         return Response(200, reply.revision, items=await selectors.select_objects(reply.values))
     key = object_key(call.resource.group, call.resource.plural, call.namespace, selectors.name)
     get_reply = await storage.get([key], revision)
     value = get_reply.values[0]
     items = [to_encoded_object(value)] if value is not None and fields_match(selectors.indexed, value) else []
     return Response(200, get_reply.revision, items=[item for item in items if selectors.matches(item)])
+
+
+def _build_size_error(call: Call) -> errors.StatusError:
+    return errors.too_large(f"the list has more than {call.options.max_bytes} bytes")
 
 
 def _build_expired_error(call: Call, page: PagePosition) -> errors.StatusError:

@@ -49,10 +49,17 @@ class PastStoreClient(StoreClient):
         revision: int = 0,
         fields: Mapping[str, str] | None = None,
         count_only: bool = False,
+        max_bytes: int = 0,
     ) -> RangeReply:
         read_revision = revision or self._revision
         return await super().range(
-            prefix, after=after, limit=limit, revision=read_revision, fields=fields, count_only=count_only
+            prefix,
+            after=after,
+            limit=limit,
+            revision=read_revision,
+            fields=fields,
+            count_only=count_only,
+            max_bytes=max_bytes,
         )
 
     async def _await_reply(self, reply: Awaitable[R]) -> R:

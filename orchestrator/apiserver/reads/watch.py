@@ -18,12 +18,12 @@ from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.reads.filtering import FilteredWatch
 from orchestrator.apiserver.reads.list import (
-    confirm_unchanged,
     format_unparsable_version,
     invalid_options_error,
     list_by_name,
-    stamp_list,
+    list_page,
 )
+from orchestrator.apiserver.reads.paging import PagePosition
 from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selectors
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.versions import get_conversion
@@ -86,11 +86,7 @@ async def _watch_with_initial_state(
 async def _read_initial_state(storage: StoreClient, call: Call, selectors: RequestSelectors) -> Response:
     if selectors.name:
         return await list_by_name(storage, call, selectors)
-    if (unchanged := await confirm_unchanged(storage, call, selectors)) is not None:
-        return unchanged
-    reply = await storage.range(call.prefix, fields=selectors.indexed)
-    items = await selectors.select_objects(reply.values)
-    return Response(200, reply.revision, items=items, stamp=stamp_list(call, reply.compute_stamp()))
+    return await list_page(storage, call, selectors, PagePosition(0, ""), limit=0)
 
 
 def _build_object_key(call: Call, selectors: RequestSelectors) -> str:

@@ -15,6 +15,7 @@ import pytest
 from orchestrator.apiserver.audit.policy import read_policy
 from orchestrator.apiserver.audit.settings import AuditSettings, LogSettings
 from orchestrator.apiserver.config import ServerConfig
+from orchestrator.apiserver.http.limits.list_memory import ListMemory
 from orchestrator.apiserver.http.server import HttpServer
 from tests.apiserver.harness import ApiServerHarness, config_map, start_api_server
 
@@ -193,3 +194,16 @@ async def test_pod_security_records_violations_of_the_audit_level(tmp_path: Path
     assert [entry[f"{prefix}enforce-policy"] for entry in annotations] == ["baseline:latest"] * 4
     for entry in annotations:
         assert entry[f"{prefix}audit-violations"].startswith('would violate PodSecurity "restricted:latest": ')
+
+
+async def test_a_large_list_that_has_to_wait_is_recorded_once(tmp_path, monkeypatch):
+    answers = iter([False])
+    monkeypatch.setattr(ListMemory, "_may_build", lambda *_: next(answers, True))
+    async with start_audited_server(tmp_path) as server:
+        for name in "abc":
+            await server.api.create("secrets", {"metadata": {"name": name}, "stringData": {"a": "x" * 500_000}})
+        async with server.session.get("/api/v1/secrets") as response:
+            assert len((await response.json())["items"]) == 3
+    assert len(read_events(tmp_path, "RequestReceived", requestURI="/api/v1/secrets")) == 1
+    [event] = read_events(tmp_path, requestURI="/api/v1/secrets")
+    assert event["responseStatus"]["code"] == 200

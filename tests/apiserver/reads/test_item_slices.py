@@ -8,7 +8,8 @@ import pytest
 import yaml
 
 from orchestrator.apiserver import storage
-from orchestrator.apiserver.http.encoding.conversion import indent_json, json_to_yaml
+from orchestrator.apiserver.http.encoding.conversion import json_to_yaml
+from orchestrator.apiserver.http.encoding.lists import ListStream
 from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
 from orchestrator.apiserver.reads.item_slices import LONG_LIST_BYTES, ItemCollector
 from orchestrator.store.protocol import VALUE_OVERHEAD_BYTES
@@ -104,10 +105,16 @@ async def test_a_long_list_reaches_an_http_client_in_several_messages(monkeypatc
 
 
 @pytest.mark.parametrize("slice_sizes", [[], [1], [2, 1, 3]])
-def test_a_sliced_list_is_encoded_like_the_whole_list(slice_sizes):
+async def test_a_sliced_list_is_encoded_like_the_whole_list(slice_sizes):
     head = {"kind": "ConfigMapList", "apiVersion": "v1", "metadata": {"resourceVersion": "7"}}
     batches = [[{"metadata": {"name": f"c{size}"}, "data": {"a": "]\n}"}}] * size for size in slice_sizes]
     sliced = SlicedList(head, "items", [orjson.dumps(batch)[1:-1] for batch in batches])
     whole = orjson.dumps(head | {"items": [item for batch in batches for item in batch]})
-    assert indent_json(sliced) == msgspec.json.format(whole, indent=2)
+
+    async def iter_texts():
+        for text in sliced.slices:
+            yield text
+
+    pieces = [piece async for piece in ListStream(head, "items", iter_texts()).iter_indented_json()]
+    assert b"".join(pieces) == msgspec.json.format(whole, indent=2)
     assert json_to_yaml(sliced) == json_to_yaml(whole)

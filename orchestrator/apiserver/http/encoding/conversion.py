@@ -39,9 +39,9 @@ def json_to_protobuf(body: bytes, minor: int = DEFAULT_MINOR) -> bytes:
     return protobuf_writer.encode(_decode_lazily(body), minor)
 
 
-def indent_json(body: bytes | SlicedList) -> bytes:
-    charge_work(_count_bytes(body) * INDENT_MICROSECONDS_PER_BYTE)
-    return body.encode_indented_json() if isinstance(body, SlicedList) else msgspec.json.format(body, indent=2)
+def indent_json(body: bytes) -> bytes:
+    charge_work(len(body) * INDENT_MICROSECONDS_PER_BYTE)
+    return msgspec.json.format(body, indent=2)
 
 
 def _count_bytes(body: bytes | SlicedList) -> int:

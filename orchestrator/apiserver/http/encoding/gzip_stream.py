@@ -40,15 +40,30 @@ def compress_body(body: bytes) -> bytes:
 
 
 async def compress_if_large(pieces: AsyncIterator[bytes]) -> tuple[list[bytes], bool]:
-    """The pieces of a body, and whether they are compressed. A large body never exists uncompressed as a whole."""
-    start = b""
+    """The pieces of a body, and whether they are compressed. A large body never exists uncompressed as a whole.
+
+    Each piece is compressed on its own, so that equal pieces of two bodies stay equal and can be shared.
+    """
+    library, result, checksum, size, compressed = _load_zlib(), [], 0, 0, 0
     async for piece in pieces:
-        start += piece
-        if len(start) > GZIP_FROM_BYTES:
-            compressor = _load_zlib().compressobj(1, wbits=GZIP_WBITS)
-            first = compressor.compress(start)
-            return [first, *[compressor.compress(later) async for later in pieces], compressor.flush()], True
-    return [start], False
+        result.append(piece)
+        size += len(piece)
+        while size > GZIP_FROM_BYTES and compressed < len(result):
+            checksum = library.crc32(result[compressed], checksum)
+            result[compressed] = _deflate_piece(result[compressed])
+            compressed += 1
+    if not compressed:
+        return result, False
+    return [GZIP_HEADER, *result, _encode_end(checksum, size)], True
+
+
+def _deflate_piece(piece: bytes) -> bytes:
+    compressor = _load_zlib().compressobj(1, wbits=-zlib.MAX_WBITS)
+    return bytes(compressor.compress(piece) + compressor.flush(zlib.Z_SYNC_FLUSH))
+
+
+def _encode_end(checksum: int, size: int) -> bytes:
+    return LAST_BLOCK + struct.pack("<II", checksum, size % 2**32)
 
 
 class GzipStream:
@@ -78,7 +93,7 @@ class GzipStream:
 
     async def finish(self) -> None:
         self.end_compression()
-        await self._send(LAST_BLOCK + struct.pack("<II", self._checksum, self._size % 2**32))
+        await self._send(_encode_end(self._checksum, self._size))
 
     async def _send(self, data: bytes) -> None:
         unsent, self._unsent = self._unsent, b""

@@ -74,6 +74,13 @@ class ListCacheEntry:
     def count_bytes(self) -> int:
         return 0 if self.cached is None else _measure_entry(self.key, self.cached)
 
+    def list_runs(self) -> list[bytes]:
+        return [] if self.cached is None else [run for runs in self.cached.slices for run in runs]
+
+    def count_uncompressed_bytes(self) -> int:
+        """An LZ4 block begins with its uncompressed size."""
+        return sum([int.from_bytes(run[:4], "little") for run in self.list_runs()])
+
     def make_conditional(self, request: Request) -> Request:
         if self.cached is None:
             return request

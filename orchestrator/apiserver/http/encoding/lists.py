@@ -13,13 +13,16 @@ from orchestrator.api.codec.wire import encode_repeated_field
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apiserver.http.encoding.conversion import indent_json
 from orchestrator.apiserver.http.encoding.forms import Form
-from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
+from orchestrator.apiserver.http.encoding.list_cache import MAX_BYTES, ListCacheEntry
 from orchestrator.apiserver.http.encoding.object_cache import ObjectCache, unpack_runs
 from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
 from orchestrator.apiserver.offloading import Offloader, iter_slices
 from orchestrator.client.protocol import Response
 
+INDENTED_START, INDENTED_END = b"[\n  [\n", b"\n  ]\n]"
+"""What surrounds the indented items of an array at the second level, where the items of a list are."""
 ITEMS_FIELD = 2
 """The number of the field ``items``, which is the last field in the message of every list."""
 
@@ -36,10 +39,17 @@ class ListStream:
         yield orjson.dumps(self.head | {self.key: []}).removesuffix(b"]}")
         separator = b""
         async for text in self.slices:
-            yield separator
-            yield text
+            yield separator + text
             separator = b","
         yield b"]}\n"
+
+    async def iter_indented_json(self) -> AsyncIterator[bytes]:
+        yield indent_json(orjson.dumps(self.head | {self.key: []})).removesuffix(b"]\n}")
+        separator, end = b"\n", b"]\n}"
+        async for text in self.slices:
+            yield separator + indent_json(b"[[%b]]" % text)[len(INDENTED_START) : -len(INDENTED_END)]
+            separator, end = b",\n", b"\n  ]\n}"
+        yield end
 
     async def iter_protobuf(self, minor: int) -> AsyncIterator[bytes]:
         api_version, kind = self.head["apiVersion"], self.head["kind"]
@@ -63,10 +73,14 @@ async def encode_items(
             yield unpack_runs(runs)
             await asyncio.tasks.sleep(0)
     else:
-        slices = []
+        slices, size = [], 0
         async for batch in iter_slices(response.items or (), EncodedObject.count_bytes):
             slices.append(await offloader.run(cache.pack_slice, form, batch))
-            yield unpack_runs(slices[-1])
+            size += sum(map(len, slices[-1]))
+            if entry is not None and size > MAX_BYTES:
+                entry.store(None, [])
+                entry, slices = None, slices[-1:]
+            yield unpack_runs(slices.pop() if entry is None else slices[-1])
     if entry is not None:
         entry.store(response.stamp, slices)
 

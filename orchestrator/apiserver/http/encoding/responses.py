@@ -23,12 +23,13 @@ from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAM
 from orchestrator.apiserver.http.encoding.object_cache import ObjectCache
 from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
 from orchestrator.apiserver.http.encoding.shards import ShardSelector, parse_shard_selector
-from orchestrator.apiserver.http.encoding.sliced_list import SlicedList, join_pieces
+from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
 from orchestrator.apiserver.http.encoding.tables import (
     TableEncoder,
     build_list_metadata,
     convert_scale,
 )
+from orchestrator.apiserver.http.limits.slow_readers import WRITE_BYTES, LargeResponse
 from orchestrator.apiserver.offloading import Offloader, iter_slices
 from orchestrator.client.protocol import Response, Verb
 from orchestrator.version import DEFAULT_MINOR
@@ -81,7 +82,7 @@ async def build_http_response(
     now: float,
     offloader: Offloader,
     entry: ListCacheEntry | None = None,
-) -> web.Response:
+) -> web.StreamResponse:
     """The HTTP response to a resource request."""
     headers = {}
     body: bytes | ListStream
@@ -144,9 +145,9 @@ def build_document_response(
 
 def _convert_body_format(body: bytes | SlicedList, view: ResponseFormat) -> tuple[str, bytes]:
     """The content type, and the JSON body converted to it."""
-    if view.media.type == YAML:
+    if view.media.type == YAML or isinstance(body, SlicedList):
         return YAML, json_to_yaml(body)
-    if isinstance(body, SlicedList) or (view.pretty and view.media.type != PROTOBUF):
+    if view.pretty and view.media.type != PROTOBUF:
         return JSON, indent_json(body)
     if view.media.type == PROTOBUF:
         return PROTOBUF, json_to_protobuf(body, view.minor)
@@ -155,13 +156,18 @@ def _convert_body_format(body: bytes | SlicedList, view: ResponseFormat) -> tupl
 
 async def _build_list_response(
     code: int, stream: ListStream, view: ResponseFormat, offloader: Offloader
-) -> web.Response:
-    if view.media.type == YAML or (view.pretty and view.media.type == JSON):
+) -> web.StreamResponse:
+    if view.media.type == YAML:
         return await offloader.run(build_document_response, code, await stream.collect(), view, {})
-    source = stream.iter_protobuf(view.minor) if view.media.type == PROTOBUF else stream.iter_json()
+    if view.media.type == PROTOBUF:
+        source = stream.iter_protobuf(view.minor)
+    else:
+        source = stream.iter_indented_json() if view.pretty else stream.iter_json()
     pieces, is_compressed = await compress_if_large(source) if view.gzip else ([piece async for piece in source], False)
-    body, headers = await offloader.run(join_pieces, pieces), GZIP_HEADERS if is_compressed else {}
-    return web.Response(status=code, body=body, content_type=view.media.type, headers=headers)
+    headers = {"Content-Type": view.media.type} | (GZIP_HEADERS if is_compressed else {})
+    if sum(map(len, pieces)) > WRITE_BYTES:
+        return LargeResponse(code, headers, pieces)
+    return web.Response(status=code, body=b"".join(pieces), headers=headers)
 
 
 def escape_header_text(text: str) -> str:

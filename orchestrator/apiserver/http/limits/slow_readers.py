@@ -2,10 +2,10 @@
 
 A blocked connection or HTTP/2 stream is *slow* while its client makes progress, and otherwise *stalled* after
 ``CHECK_SECONDS``. Both count toward the budgets. Stalled readers beyond a budget are disconnected; a client whose watch
-was cut continues from the last event that it received. Slow readers continue, and new lists wait for them.
+was cut continues from the last event that it received. Slow readers continue; ``list_memory`` limits their lists.
 
-Until a stall is detected, each large response holds a copy of its objects. Lists, starting watches and large watch
-events of one user therefore take turns, and a turn lasts until the data is sent or the client counts as stalled.
+Until a stall is detected, each large watch event holds a copy of its objects. Resuming watches and large events of one
+user therefore take turns, and a turn lasts until the data is sent or the client counts as stalled.
 Watches whose clients lag take turns in a queue of their own, so that they do not delay the user's other requests.
 """
 
@@ -14,7 +14,7 @@ from __future__ import annotations
 import asyncio
 import math
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Protocol
@@ -51,13 +51,22 @@ LAG_BYTES = 64 * 1024
 FIRST_LAG_CHECK_SECONDS = 0.02
 MAX_WAITING_TURNS = 10_000
 BUILD_TURN_SECONDS = 5.0
-"""How long a turn lasts while the response is built. A slow conversion webhook must not block a user's other lists."""
+"""How long a turn lasts while the response is built. A slow conversion webhook must not block a user's watches."""
 SEND_TURN_SECONDS = 2.5 * CHECK_SECONDS
 """How long a turn lasts while the response is sent. By then, a client that does not read counts as stalled."""
 
 
 class Stream(Protocol):
     async def write(self, data: bytes, /) -> None: ...
+
+
+class LargeResponse(web.StreamResponse):
+    """A response whose body is sent in slices, so that the progress of the client is visible."""
+
+    def __init__(self, status: int, headers: Mapping[str, str], pieces: list[bytes]) -> None:
+        super().__init__(status=status, headers=headers)
+        self.pieces = pieces
+        self.content_length = sum(map(len, pieces))
 
 
 class SlicingStream:
@@ -133,31 +142,6 @@ class SlowReaderMonitor:
         self._blocked: dict[Sender, BlockedConnection] = {}
         """Oldest first."""
         self._timer: asyncio.TimerHandle | None = None
-        self._slow_transports: dict[Sender, asyncio.Transport] = {}
-        """The slow readers of the last check."""
-        self._full_users: set[str | None] = set()
-        self._is_full = False
-        """Whether slow readers had filled the budget of all users at the last check."""
-        self._checked = asyncio.Event()
-
-    async def take_list_turn(self, user: str, *, exempt: bool) -> TimedTurn:
-        """Wait until the budgets have room for another list, and then for a turn. Raises TooManyRequests.
-
-        A user who is ``exempt`` does not wait for the readers of other users.
-        """
-        give_up_at = self._loop.time() + WAIT_SECONDS
-        while True:
-            if self._has_room(user, exempt):
-                turn = await self.take_turn(user, BUILD_TURN_SECONDS)
-                if self._has_room(user, exempt):
-                    return turn
-                turn.release()  # The user's watches need turns too.
-            if self._loop.time() >= give_up_at:
-                raise errors.too_many_requests("too many large responses are being read, please try again later")
-            await self._checked.wait()
-
-    def _has_room(self, user: str, exempt: bool) -> bool:
-        return user not in self._full_users and (exempt or not self._is_full)
 
     async def take_turn(self, user: str, seconds: float) -> TimedTurn:
         """Wait until ``user`` may build another large response. Raises TooManyRequests."""
@@ -189,23 +173,19 @@ class SlowReaderMonitor:
         self._blocked.pop(connection, None)
 
     async def send_large_response(
-        self, request: web.BaseRequest, user: str, response: web.Response, *, is_list: bool
-    ) -> web.StreamResponse:
-        """Send ``response`` in slices, so that the progress of the client is visible."""
-        body = response.body
-        assert isinstance(body, bytes)
-        sliced = web.StreamResponse(status=response.status, headers=response.headers)
-        sliced.content_length = len(body)
-        await sliced.prepare(request)
-        stream = MonitoredStream(self, sliced, request, user, lambda: len(body), is_list=is_list)
-        for start in range(0, len(body), WRITE_BYTES):
-            await stream.write(body[start : start + WRITE_BYTES])
-        return sliced
+        self, request: web.BaseRequest, user: str, response: LargeResponse, list_bytes: int
+    ) -> None:
+        """``list_bytes`` is what a large list does not share with earlier lists, and 0 for any other response."""
+        pieces, response.pieces = response.pieces, []  # The connection keeps its last response.
+        size, is_list = list_bytes or response.content_length or 0, bool(list_bytes)
+        await response.prepare(request)
+        stream = SlicingStream(MonitoredStream(self, response, request, user, lambda: size, is_list=is_list))
+        for piece in pieces:
+            await stream.write(piece)
 
     def _check_connections(self) -> None:
-        is_busy = self._blocked or self._slow_transports
         # The next check is scheduled first, so that an exception does not end the checks.
-        self._timer = self._loop.call_later(CHECK_SECONDS, self._check_connections) if is_busy else None
+        self._timer = self._loop.call_later(CHECK_SECONDS, self._check_connections) if self._blocked else None
         now, slow_bytes, stalled_bytes = self._loop.time(), {}, {}
         for connection, blocked in list(self._blocked.items()):
             is_new, moved_at = blocked.since is None, blocked.find_progress()
@@ -218,8 +198,7 @@ class SlowReaderMonitor:
                 size = self._count_waiting_bytes(blocked.transport, may_be_quiet=now - since <= PROGRESS_SECONDS)
                 stalled_bytes[connection] = CONNECTION_BYTES + size
         self._limit_growing_readers(slow_bytes)
-        self._add_resumed_readers(slow_bytes)
-        self._update_room(slow_bytes, self._enforce_budgets(stalled_bytes))
+        self._enforce_budgets(stalled_bytes)
 
     def _count_waiting_bytes(self, transport: asyncio.Transport, *, may_be_quiet: bool) -> int:
         if (stream := self.writing_streams.get(transport)) is not None:
@@ -239,17 +218,8 @@ class SlowReaderMonitor:
             total_bytes -= slow_bytes.pop(largest := growing.pop())
             self._disconnect(largest)
 
-    def _add_resumed_readers(self, slow_bytes: dict[Sender, int]) -> None:
-        """Keep counting a slow reader whose write was resumed just before the check, and is about to block again."""
-        previous = self._slow_transports
-        self._slow_transports = {connection: self._blocked[connection].transport for connection in slow_bytes}
-        for connection, transport in previous.items():
-            if connection not in self._blocked and transport in self.writing_streams:
-                self._slow_transports[connection] = transport
-                slow_bytes[connection] = self.writing_streams[transport].count_unread_bytes()
-
-    def _enforce_budgets(self, stalled_bytes: dict[Sender, int]) -> Counter[str | None]:
-        """Keep the most recently stalled connections that fit the budgets. Returns the bytes that each user keeps."""
+    def _enforce_budgets(self, stalled_bytes: dict[Sender, int]) -> None:
+        """Keep the most recently stalled connections that fit the budgets."""
         user_bytes: Counter[str | None] = Counter()
         total_bytes = 0
         for connection, size in reversed(stalled_bytes.items()):
@@ -260,24 +230,6 @@ class SlowReaderMonitor:
             else:
                 user_bytes[user] += size
                 total_bytes += size
-        return user_bytes
-
-    def _update_room(self, slow_bytes: dict[Sender, int], user_bytes: Counter[str | None]) -> None:
-        """Stalled readers alone keep no list waiting, because they give way to newer responses. A single user, whose
-        response may exceed every budget, does not keep other users waiting, and a user's largest response does not
-        keep that user waiting. Slow relays may last for hours, so only ``MAX_SLOW_BYTES`` limits them."""
-        largest: Counter[str | None] = Counter()
-        for connection, size in slow_bytes.items():
-            if not self._is_relay(self._slow_transports[connection]):
-                user_bytes[connection.caller] += size
-                largest[connection.caller] = max(largest[connection.caller], size)
-        self._full_users = {user for user, size in largest.items() if user_bytes[user] - size >= MAX_USER_UNREAD_BYTES}
-        self._is_full = bool(largest) and len(user_bytes) > 1 and user_bytes.total() >= MAX_UNREAD_BYTES
-        self._checked.set()
-        self._checked.clear()
-
-    def _is_relay(self, transport: asyncio.Transport) -> bool:
-        return transport not in self.writing_streams and transport.get_extra_info("response_bytes") is None
 
     def _disconnect(self, connection: Sender) -> None:
         self._blocked.pop(connection).transport.abort()

@@ -26,6 +26,7 @@ from orchestrator.apiserver.objects import rules_of
 from orchestrator.apiserver.offloading import Offloader
 from orchestrator.client.protocol import Response
 from tests.api.custom.definitions import definition
+from tests.apiserver.http.encoding.response_body import read_body
 
 NOW = 1_800_000_000.0
 METADATA, TABLE = (f";as={kind};g=meta.k8s.io;v=v1" for kind in ("PartialObjectMetadataList", "Table"))
@@ -72,7 +73,7 @@ def generate_objects(resource, count):
 async def encode_list(resource, items, accept, cache, **options):
     view = ResponseFormat(negotiate_media_type(accept), **options)
     response = Response(200, 7, items=items)
-    return (await build_http_response(response, view, resource, cache, NOW, Offloader(LoopClock()))).body
+    return read_body(await build_http_response(response, view, resource, cache, NOW, Offloader(LoopClock())))
 
 
 async def encode_watch(resource, items, accept, cache):

@@ -24,6 +24,7 @@ from orchestrator.apiserver.http.encoding.responses import (
 )
 from orchestrator.apiserver.offloading import SLICE_ITEMS, Offloader
 from orchestrator.client.protocol import Response
+from tests.apiserver.http.encoding.response_body import read_body
 
 ITEMS = SLICE_ITEMS * 10 + 1
 
@@ -62,9 +63,9 @@ async def encode_list(view: ResponseFormat, counter: BlockingCallCounter) -> tup
     task = asyncio.create_task(count_turns())
     response = await build_http_response(make_list_response(), view, resource, ObjectCache(), 0.0, counter)
     task.cancel()
-    assert isinstance(response.body, bytes)
+    body = read_body(response)
     packed = response.headers.get("Content-Encoding") == "gzip"
-    return orjson.loads(gzip.decompress(response.body) if packed else response.body), turns
+    return orjson.loads(gzip.decompress(body) if packed else body), turns
 
 
 @pytest.mark.parametrize("form", ["", "Table"])

@@ -15,7 +15,6 @@ from orchestrator.apiserver.http.limits.slow_readers import (
     MAX_USER_TURNS,
     MAX_USER_UNREAD_BYTES,
     RELAY_BYTES,
-    SEND_TURN_SECONDS,
     MonitoredStream,
     SlowReaderMonitor,
 )
@@ -138,7 +137,9 @@ async def test_clients_that_do_not_read_are_cut_to_the_budget(query, headers, is
         token = await server.create_user("ann", "cluster-admin")
         await create_large_objects(server, 0 if is_live else 16)
         clients = server.clients
-        for _ in range(6):
+        for revision in range(6):
+            for number in range(0 if is_live else 16):  # Equal lists would share their memory.
+                await server.api.patch("configmaps", f"large-{number}", {"data": {"a": str(revision)}})
             await (await server.send_head(token, "GET", CONFIG_MAPS + query, *headers)).wait_for_response()
         await create_large_objects(server, 16 if is_live else 0)
         for _ in range(2):
@@ -149,20 +150,6 @@ async def test_clients_that_do_not_read_are_cut_to_the_budget(query, headers, is
         else:
             assert not await read_to_end_or_marker(clients[0], b"large-9")
             assert await read_to_end_or_marker(clients[-1], b"large-9")
-
-
-@pytest.mark.slow
-@pytest.mark.real_loop
-async def test_a_user_starts_few_large_reads_at_once():
-    async with start_secured_server() as server:
-        token = await server.create_user("ann", "cluster-admin")
-        await create_large_objects(server, 7)
-        path = f"{CONFIG_MAPS}?watch=true"
-        clients = [await server.send_head(token, "GET", path) for _ in range(MAX_USER_TURNS + 1)]
-        assert clients[-1].read() == b""
-        assert (await server.call(token, f"{CONFIG_MAPS}/large-0"))[0] == 200
-        await server.time.advance(SEND_TURN_SECONDS)
-        assert await clients[-1].read_status() == 200
 
 
 @pytest.mark.slow

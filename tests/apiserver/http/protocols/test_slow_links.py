@@ -8,10 +8,10 @@ from types import SimpleNamespace
 import pytest
 from aiohttp import web
 
+from orchestrator.apiserver.http.limits import list_memory
 from orchestrator.apiserver.http.limits.slow_readers import (
     CHECK_SECONDS,
     MAX_SLOW_BYTES,
-    MAX_UNREAD_BYTES,
     MAX_USER_UNREAD_BYTES,
     PROGRESS_SECONDS,
     RELAY_BYTES,
@@ -56,19 +56,21 @@ async def test_a_list_whose_reader_stops_is_cut(protocol):
 
 
 @both_protocols
-async def test_new_lists_wait_for_slow_lists_and_then_get_429(protocol):
+async def test_large_lists_wait_for_slow_lists_and_then_get_429(protocol, monkeypatch):
+    monkeypatch.setattr(list_memory, "MAX_USER_LIST_BYTES", 1)
     async with start_scene(protocol) as scene:
         ann, bob = await scene.add_user("ann"), await scene.add_user("bob")
         await scene.store_megabytes(14)
-        ann.bytes_per_second = 1e6
-        slow = [ann.open(CONFIG_MAPS) for _ in range(MAX_USER_UNREAD_BYTES // 14_000_000 + 2)]
+        ann.bytes_per_second = 3e5
+        slow = [ann.open(CONFIG_MAPS) for _ in range(2)]
         await scene.run_until(lambda: all(call.status for call in slow))
         await scene.run(2)
         same_user, small = scene.add_client(ann.token), f"{CONFIG_MAPS}?labelSelector=absent"
-        refused = same_user.open(small)
-        assert await scene.finish(bob.open(small), same_user.open(f"{CONFIG_MAPS}/large-0")) == [200, 200]
+        refused = same_user.open(CONFIG_MAPS)
+        assert await scene.finish(bob.open(CONFIG_MAPS), same_user.open(small)) == [200, 200]
+        assert await scene.finish(same_user.open(f"{CONFIG_MAPS}/large-0")) == [200]
         await scene.run(WAIT_SECONDS - 2)
-        waiting = same_user.open(small)
+        waiting = same_user.open(CONFIG_MAPS)
         assert refused.status is None
         assert await scene.finish(refused) == [429]
         assert waiting.status is None
@@ -111,33 +113,17 @@ async def start_relay(protocol):
 
 @both_protocols
 @pytest.mark.parametrize("speed", [100_000, 1_000_000])
-async def test_quiet_logs_continue_beside_a_download_and_keep_no_list_waiting(protocol, speed):
-    async with start_relay(protocol) as (scene, server):
+async def test_quiet_logs_continue_beside_a_download(protocol, speed):
+    async with start_relay(protocol) as (scene, _):
         client = scene.add_client("")
         logs = [client.open("/quiet") for _ in range(MAX_USER_UNREAD_BYTES // RELAY_BYTES + 8)]
         await scene.run(1)
         client.bytes_per_second, download = speed, client.open("/busy")
         await scene.run(2 * PROGRESS_SECONDS)
-        turn = asyncio.create_task(server.blocking_observer.take_list_turn("ann", exempt=False))
-        await scene.run_until(turn.done, CHECK_SECONDS / 2)
-        turn.result().release()
         client.cancel(download)
         client.bytes_per_second, sizes = 1e9, [len(log.received) for log in logs]
         await scene.run(2)
         assert all(not log.outcome and len(log.received) > size for log, size in zip(logs, sizes, strict=True))
-
-
-@both_protocols
-async def test_busy_logs_that_are_read_slowly_keep_no_list_waiting(protocol):
-    async with start_relay(protocol) as (scene, server):
-        clients = [scene.add_client("") for _ in range(MAX_USER_UNREAD_BYTES // RELAY_BYTES + 8)]
-        for client in clients:
-            client.bytes_per_second = 300_000
-            client.open("/busy")
-        await scene.run(4 * CHECK_SECONDS)
-        turn = asyncio.create_task(server.blocking_observer.take_list_turn("ann", exempt=False))
-        await scene.run_until(turn.done, CHECK_SECONDS / 2)
-        turn.result().release()
 
 
 async def test_the_streams_of_a_connection_that_is_not_read_are_cut_to_the_budget():
@@ -165,33 +151,6 @@ class SlowConnection:
 
     def abort(self):
         self.is_aborted = True
-
-
-@pytest.mark.parametrize(("missing_bytes", "exempt", "waits"), [(1, False, False), (0, False, True), (0, True, False)])
-async def test_the_slow_readers_of_all_users_share_a_budget(missing_bytes, exempt, waits):
-    time, monitor = ManualTime(), SlowReaderMonitor()
-    connections = [SlowConnection(monitor, user, MAX_UNREAD_BYTES // 2 - missing_bytes) for user in ("ann", "bob")]
-    await time.advance(CHECK_SECONDS)
-    turn = asyncio.create_task(monitor.take_list_turn("eve", exempt=exempt))
-    await time.advance(CHECK_SECONDS)
-    assert turn.done() != waits
-    monitor.remove_blocked(connections[0])
-    await time.advance(CHECK_SECONDS)
-    turn.result().release()
-
-
-@pytest.mark.parametrize(("missing_bytes", "waits"), [(1, False), (0, True)])
-async def test_the_largest_slow_response_of_a_user_keeps_no_list_waiting(missing_bytes, waits):
-    time, monitor = ManualTime(), SlowReaderMonitor()
-    sizes = (2 * MAX_USER_UNREAD_BYTES, MAX_USER_UNREAD_BYTES - missing_bytes)
-    connections = [SlowConnection(monitor, "ann", size) for size in sizes]
-    await time.advance(CHECK_SECONDS)
-    turn = asyncio.create_task(monitor.take_list_turn("ann", exempt=False))
-    await time.advance(CHECK_SECONDS)
-    assert turn.done() != waits
-    monitor.remove_blocked(connections[1])
-    await time.advance(CHECK_SECONDS)
-    turn.result().release()
 
 
 @pytest.mark.parametrize("excess", [0, 1])
