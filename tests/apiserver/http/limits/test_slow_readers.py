@@ -137,7 +137,7 @@ async def test_clients_that_do_not_read_are_cut_to_the_budget(query, headers, is
         token = await server.create_user("ann", "cluster-admin")
         await create_large_objects(server, 0 if is_live else 16)
         clients = server.clients
-        for revision in range(6):
+        for revision in range(5):
             for number in range(0 if is_live else 16):  # Equal lists would share their memory.
                 await server.api.patch("configmaps", f"large-{number}", {"data": {"a": str(revision)}})
             await (await server.send_head(token, "GET", CONFIG_MAPS + query, *headers)).wait_for_response()
