@@ -28,7 +28,8 @@ USES = {
     "orchestrator/embedding/blocked_loop.py": "_current_frames",
     # aiohttp's queue: pipelined bodies count towards the limit of heads. tests/http/limits/test_web_server.py.
     "orchestrator/http/limits/web_server.py": "_messages",
-    # A lost connection waits for the garbage collector, and an empty window update ends the connection.
+    # A lost connection waits for the garbage collector, and an empty window update or a head of more than 1 MiB ends
+    # the connection.
     "orchestrator/http/http2/frames.py": "_frame_dispatch_table _headers_buffer",
     # The loop runs a fixed number of iterations before each jump of time: see below.
     "orchestrator/embedding/virtual_time/clock.py": "_ready",
@@ -77,6 +78,8 @@ def list_inherited_names(definition):
     for base in definition.bases:
         module, _, name = ast.unparse(base).partition("[")[0].partition(".")
         for ancestor in getattr(FOREIGN_BASES[module], name).__mro__[:-1] if module in FOREIGN_BASES else ():
+            if ancestor.__module__ == "collections.abc":
+                continue
             names = set(re.findall(r"self\.(_[a-z]\w*)", inspect.getsource(ancestor)))
             yield from names & set(re.findall(r"(?:self\.|def |self, ')(\w+)", ast.unparse(definition)))
 
