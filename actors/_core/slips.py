@@ -19,10 +19,6 @@ SIGNATURES = {
     "on_child_exit": ("async def on_child_exit(self, child, exit)", 3),
 }
 """The definition of each hook, and its number of arguments."""
-DURABLE_SIGNATURES = {
-    "migrate": ("def migrate(self, saved)", 2),
-    "migrate_event": ("def migrate_event(self, name, data)", 3),
-}
 EVENT_SIGNATURES = {"apply": ("def apply(self, event)", 2)}
 _MACHINE_HOOKS = {"enter": "async def enter(self, old, new)"}
 _AWAIT_ERROR = r"'await' expression|can't be awaited|'__await__'"

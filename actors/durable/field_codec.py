@@ -13,7 +13,7 @@ from actors.durable.read_back import check_read_back, warn_about_type_change
 from actors.durable.snapshot import EncodedFields
 from actors.encoding.records import add_omitted_defaults, store_class_defaults
 from actors.encoding.supplement import unwrap, wrap
-from actors.encoding.typed import TypedCodec
+from actors.encoding.typed import TypedCodec, update_checksums
 from actors.errors import Unpackable
 
 
@@ -113,7 +113,7 @@ class FieldCodec:
         add_omitted_defaults(value, data)
         with suppress(ValueError, TypeError):
             plain = self._codec.encode_raw(data)
-            supplement = typed.update_checksums(plain, supplement)
+            supplement = update_checksums(self._codec.formats, plain, supplement)
             check_read_back(self._codec, typed, value, plain, supplement)
             return wrap(plain, supplement)
         return body
@@ -134,7 +134,7 @@ def keep_unknown_data(codec: Codec, typed: TypedCodec, value: Any, versions: tup
     """Apply ``merge_unknown_data`` to the stored, known and current form of ``value``, if it then reads back equal."""
     with suppress(ValueError, TypeError):
         merged = merge_unknown_data(codec, *versions)
-        supplement = typed.update_checksums(merged, unwrap(versions[2])[1])
+        supplement = update_checksums(codec.formats, merged, unwrap(versions[2])[1])
         check_read_back(codec, typed, value, merged, supplement)
         return wrap(merged, supplement)
     return versions[2]

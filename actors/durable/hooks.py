@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from actors._core.slips import DURABLE_SIGNATURES, EVENT_SIGNATURES, SIGNATURES, warn_about_signatures
+from actors._core.slips import EVENT_SIGNATURES, SIGNATURES, warn_about_signatures
 from actors.durable.fields import DurableFields, find_durable_fields
 from actors.durable.lookalikes import warn_about_lookalikes
 
@@ -19,7 +19,7 @@ def prepare_actor_class(cls: Any, root: type) -> None:
     """Wrap the hooks of the actor class ``cls``, a subclass of ``root``, if it has durable fields."""
     if "_durable" not in vars(cls):
         fields = find_durable_fields(cls, root)
-        warn_about_signatures(cls, SIGNATURES if fields is None else SIGNATURES | DURABLE_SIGNATURES)
+        warn_about_signatures(cls, SIGNATURES)
         if fields is not None and fields.events is not None:
             warn_about_signatures(cls, EVENT_SIGNATURES)
         warn_about_lookalikes(cls, root, fields.types if fields else ())

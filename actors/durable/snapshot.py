@@ -39,9 +39,9 @@ class Notes(msgspec.Struct, omit_defaults=True):
     events: dict[int, list[Event]] = {}
     """The events that replace a stored event, by its position among the events of the application."""
     original: bytes = b""
-    """The snapshot before ``migrate`` or ``migrate_event`` renamed a part of the state."""
+    """The snapshot before a method ``migrate`` of 0.6.0 or 0.7.0 renamed a part of the state."""
     removed: list[str] = []
-    """The fields that ``migrate`` has removed. An event does not turn their defaults into data."""
+    """The fields that such a method has removed. No migration gets their defaults, which it would convert again."""
 
 
 class Snapshot(msgspec.Struct):

@@ -96,7 +96,7 @@ class ActorState:
             self._prepare_new_state()
         else:
             loader = Loader(self._codec, self._actor, self._fields, self._field_codec, events)
-            self._loaded, self._has_stored_events = loader.load(self._key, snapshot), bool(events)
+            self._loaded, self._has_stored_events = loader.load(snapshot), bool(events)
             self._generated_fields = []
         self._event_count, self._event_bytes = len(stored.events), sum(map(len, stored.events))
         self._snapshot_bytes = len(stored.state or b"")
@@ -256,7 +256,7 @@ class ActorState:
         if snapshot.notes is None or sum(map(len, change)) <= self._max_change_bytes:
             return False
         warn_once(
-            "the store has no room for the earlier form of a state, so its new defaults and migrations count as data",
+            "the store has no room for the earlier form of a state, so its new defaults are not hidden",
             self._actor.__class__,
             actor=self._key,
         )

@@ -15,7 +15,7 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
 from operator import or_
 from pathlib import PurePath
 from types import UnionType
-from typing import Any, Union, get_args, get_origin
+from typing import Any, Union, get_args, get_origin, get_type_hints
 
 import msgspec
 from pydantic import (
@@ -34,6 +34,7 @@ from pydantic import (
     WrapValidator,
 )
 
+from actors.encoding.custom_types import decode_stored_value
 from actors.encoding.supplement import CLASS_KEY, UNSET_KEY
 
 VALIDATOR_ERRORS = ("value_error", "assertion_error", "datetime_future", "date_future")
@@ -64,6 +65,9 @@ def load_model(cls: type[BaseModel], data: Any) -> BaseModel:
         unset_names = data.pop(UNSET_KEY, ())
         if CLASS_KEY in data and not cls.__pydantic_root_model__:
             data = {name: item for name, item in data.items() if name != CLASS_KEY}
+        if cls.model_config.get("extra") == "forbid":  # The result of a migration can have these names.
+            ignored = {*cls.__private_attributes__, *cls.__pydantic_computed_fields__}
+            data = {name: item for name, item in data.items() if name not in ignored}
     model = cls.model_validate(data, strict=False, by_alias=False, by_name=True)
     model.model_fields_set.difference_update(unset_names)
     return model
@@ -86,6 +90,11 @@ def load_stored_model(cls: type[BaseModel], data: Any, decode_custom: Callable[[
         model.__pydantic_extra__.update({name: item for name, item in data.items() if name not in fields})
     model.model_fields_set.update({*values, *(model.__pydantic_extra__ or ())}.difference(unset_names))
     return model
+
+
+def load_private_attribute(cls: type[BaseModel], name: str, data: Any) -> Any:
+    """Convert ``data`` to the annotated type of a private attribute. Raises ``msgspec.ValidationError``."""
+    return _load_field(get_type_hints(cls).get(name, Any), data, decode_stored_value)
 
 
 def _load_field(annotation: Any, data: Any, decode_custom: Callable[[Any, Any], Any]) -> Any:

@@ -33,7 +33,7 @@ def store_class_defaults(value: Any) -> None:
 
 def add_omitted_defaults(value: Any, data: Any) -> None:
     """Append the fields that msgspec has left out of ``data``, the plain form of ``value``."""
-    for _, record, part in _pair_records(value, data, ""):
+    for _, record, part in pair_records(value, data, ""):
         if isinstance(record, msgspec.Struct) or dataclasses.is_dataclass(record):
             is_array, has_tag = isinstance(part, list), _has_tag(record)
             fields = [(key, getattr(record, name, msgspec.UNSET)) for key, name in _map_keys_to_names(record).items()]
@@ -49,22 +49,27 @@ def add_omitted_defaults(value: Any, data: Any) -> None:
 
 def iter_undeclared_keys(value: Any, data: Any, path: str) -> Iterator[tuple[str, Any]]:
     """The path and the key of each entry of ``data`` that was ignored when ``data`` was decoded to ``value``."""
-    for record_path, record, part in _pair_records(value, data, path):
+    for record_path, record, part in pair_records(value, data, path):
         if isinstance(part, dict):
             tag_field = getattr(getattr(record, "__struct_config__", None), "tag_field", None)
             known = {tag_field, *(record if isinstance(record, dict) else _map_keys_to_names(record))}
+            if is_pydantic_model(type(record)):
+                known.update(record.__private_attributes__, record.__pydantic_computed_fields__)
             yield from ((f"{record_path}.{key}", key) for key in part if key not in known)
 
 
-def _pair_records(value: Any, data: Any, path: str) -> Iterator[tuple[str, Any, Any]]:
-    """Each record, model and ``TypedDict`` with its path and its data, unless the application converts that data."""
+def pair_records(value: Any, data: Any, path: str, *, has_every_model: bool = False) -> Iterator[tuple[str, Any, Any]]:
+    """Each record, model and ``TypedDict`` with its path and its data, unless the application converts that data.
+
+    With ``has_every_model``, the conversions of models do not matter.
+    """
     if not isinstance(data, dict | list) or find_registered_base(type(value)) is not None:
         return
     members: list[tuple[str, Any, Any]] = []
     if is_pydantic_model(type(value)):
         from actors.encoding.pydantic_models import list_unconverted_fields  # pydantic is optional
 
-        names = list_unconverted_fields(type(value))
+        names = list(type(value).model_fields) if has_every_model else list_unconverted_fields(type(value))
         if names is not None and value.__pydantic_root_model__:
             members = [("", getattr(value, name), data) for name in names]
         elif names is not None and isinstance(data, dict):
@@ -84,7 +89,7 @@ def _pair_records(value: Any, data: Any, path: str) -> Iterator[tuple[str, Any, 
     elif isinstance(data, list) and _has_comparable_items(value):
         members = [("[]", item, part) for item, part in zip(value, data, strict=False)]
     for step, member, part in members:
-        yield from _pair_records(member, part, path + step)
+        yield from pair_records(member, part, path + step, has_every_model=has_every_model)
 
 
 def _has_comparable_items(value: Any) -> bool:

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Iterator
-from datetime import datetime
+from contextlib import suppress
+from datetime import datetime, time
 from typing import Any, NamedTuple
 
-from actors.encoding.exact import ModelData
+from actors.encoding.custom_types import find_registered_base, is_pydantic_model
+from actors.encoding.declared import DeclaredClasses
+from actors.encoding.exact import ExactWriter, Inexact, ModelData
 from actors.encoding.supplement import CLASS_KEY
-from actors.encoding.typed import Formats, Position, TypedCodec, find_parts
+from actors.encoding.typed import Formats, Position, TypedCodec, find_parts, loses_zone
 
 Path = tuple[Any, ...]
 """The keys and indexes that lead to a part. Unlike a position, a path stays valid when other keys are removed."""
@@ -32,7 +35,8 @@ class Relocation:
 
     def __init__(self, formats: Formats, sources: dict[str, tuple[Any, bytes]]) -> None:
         self._formats = formats
-        exact_forms = {id(data): (data, exact) for source in sources.values() for data, exact in self._read(*source)}
+        parts = (part for source in sources.values() for part in iter_exact_parts(formats, *source, []))
+        exact_forms = {id(data): (data, exact) for data, exact in parts}
         self._shapes = {_measure(data) for data, _ in exact_forms.values()}
         self._by_id: dict[int, Origin] = {}
         self._by_content: dict[bytes, dict[Path, Origin]] = {}
@@ -46,17 +50,26 @@ class Relocation:
         """The supplement of the new value ``tree``, which ``typed`` will decode, if that is known."""
         corrections: list[tuple[Position, int, Any]] = []
         covered = None
-        for position, path, data in _walk(tree, (), (name,)) if self._shapes else ():
-            if _measure(data) not in self._shapes or (covered is not None and position[: len(covered)] == covered):
+        for position, path, data in _walk(tree, (), (name,)):
+            if covered is not None and position[: len(covered)] == covered:
                 continue
-            origin = self._find_origin(path, data)
-            if origin is None or origin.exact is None:
-                continue
-            is_retagged = isinstance(data, dict) and data.get(CLASS_KEY) != origin.data.get(CLASS_KEY)
-            if not (is_retagged and CLASS_KEY in data and _has_other_class(data, origin.exact, typed)):
-                corrections.append((position, zlib.crc32(self._formats.encode(data)), origin.exact))
+            if (exact := self._find_exact_form(path, data, typed)) is not None:
+                corrections.append((position, zlib.crc32(self._formats.encode(data)), exact))
                 covered = position
         return self._formats.encode(corrections) if corrections else b""
+
+    def _find_exact_form(self, path: Path, data: Any, typed: TypedCodec | None) -> Any:
+        is_model = is_pydantic_model(type(data)) and find_registered_base(type(data)) is None
+        if is_model or (isinstance(data, datetime | time) and loses_zone(data)):  # The migration has created it.
+            with suppress(Inexact):
+                return ExactWriter(DeclaredClasses(type(data))).write(data)
+        origin = self._find_origin(path, data) if _measure(data) in self._shapes else None
+        if origin is None or origin.exact is None:
+            return None
+        is_retagged = isinstance(data, dict) and data.get(CLASS_KEY) != origin.data.get(CLASS_KEY)
+        return (
+            None if is_retagged and CLASS_KEY in data and _has_other_class(data, origin.exact, typed) else origin.exact
+        )
 
     def _find_origin(self, path: Path, data: Any) -> Origin | None:
         twins = self._by_content.get(self._encode_content(data), {})
@@ -75,15 +88,16 @@ class Relocation:
             data = {key: item for key, item in data.items() if key != CLASS_KEY}
         return self._formats.encode(data)
 
-    def _read(self, tree: Any, supplement: bytes) -> Iterator[tuple[Any, Any]]:
-        """The data and the exact form of each valid correction, and of the models inside."""
-        entries = self._formats.decode_untyped(supplement) if supplement else []
-        corrections = {tuple(position): rest for position, *rest in entries}
-        for position, data in find_parts(tree, corrections).items():
-            checksum, exact = corrections[position]
-            if zlib.crc32(self._formats.encode(data)) == checksum:
-                yield data, exact
-                yield from _iter_nested_models(data, exact)
+
+def iter_exact_parts(formats: Formats, tree: Any, supplement: bytes, valid: list[Any]) -> Iterator[tuple[Any, Any]]:
+    """The data and exact form of each valid correction, and of the models and times inside. Fills ``valid``."""
+    entries = {tuple(entry[0]): entry for entry in formats.decode_untyped(supplement)} if supplement else {}
+    for position, data in find_parts(tree, entries).items():
+        _, checksum, exact = entries[position]
+        if zlib.crc32(formats.encode(data)) == checksum:
+            valid.append(entries[position])
+            yield data, exact
+            yield from _iter_nested_parts(data, exact)
 
 
 def _has_other_class(data: dict[str, Any], exact: Any, typed: TypedCodec | None) -> bool:
@@ -94,7 +108,7 @@ def _has_other_class(data: dict[str, Any], exact: Any, typed: TypedCodec | None)
     return typed is None or typed.declared.find(name) is not None
 
 
-def _iter_nested_models(data: Any, exact: Any) -> Iterator[tuple[Any, Any]]:
+def _iter_nested_parts(data: Any, exact: Any) -> Iterator[tuple[Any, Any]]:
     members: Any = ()
     match exact, data:
         case ["model", _, {"root": [_, root]} as fields, *_], _ if len(fields) == 1 and not _has_key(data, "root"):
@@ -108,9 +122,10 @@ def _iter_nested_models(data: Any, exact: Any) -> Iterator[tuple[Any, Any]]:
         case ["dict" | "OrderedDict", *parts], dict() if len(parts) == 2 * len(data):
             members = zip(data.values(), parts[1::2], strict=True)
     for part, item in members:
-        if isinstance(item, list) and item[0] == "model" and isinstance(part, dict) and part is not data:
-            yield part, item
-        yield from _iter_nested_models(part, item)
+        match item, part:
+            case (["model", *_], dict()) | (["datetime" | "time", _, _, ["ZoneInfo", _]], str()) if part is not data:
+                yield part, item
+        yield from _iter_nested_parts(part, item)
 
 
 def _has_key(data: Any, key: str) -> bool:

@@ -141,12 +141,12 @@ class TypedCodec:
     def _has_only_plain_times(self, value: Any) -> bool:
         """A shortcut for the usual case: a time is the value or a field of the message, and is in UTC or naive."""
         if type(value) is datetime:
-            return not _loses_zone(value)
+            return not loses_zone(value)
         if self._supplemented_fields is None:
             return False
         for name in self._supplemented_fields:
             item = getattr(value, name, value)
-            if item is not None and (type(item) is not datetime or _loses_zone(item)):
+            if item is not None and (type(item) is not datetime or loses_zone(item)):
                 return False
         return True
 
@@ -175,15 +175,6 @@ class TypedCodec:
             else:
                 corrections.append((position, zlib.crc32(self._formats.encode(data)), exact))
         return corrections
-
-    def update_checksums(self, plain: bytes, supplement: bytes) -> bytes:
-        """Make ``supplement`` apply to its plain form again, after entries were appended to the maps of that form."""
-        if not supplement:
-            return b""
-        corrections = {tuple(position): exact for position, _, exact in self._formats.decode_untyped(supplement)}
-        parts = find_parts(self._formats.decode_untyped(plain), corrections)
-        encode = self._formats.encode
-        return encode([(position, zlib.crc32(encode(data)), corrections[position]) for position, data in parts.items()])
 
     # Looking for changes
 
@@ -317,7 +308,7 @@ _TIME_TYPES = (datetime, time)
 _KEPT_TYPES = (_Custom, datetime, time, bytes, bytearray, memoryview)
 
 
-def _loses_zone(value: datetime | time) -> bool:
+def loses_zone(value: datetime | time) -> bool:
     return bool(value.fold) or (value.tzinfo is not None and value.tzinfo is not UTC)
 
 
@@ -350,12 +341,22 @@ def _collect_lossy_parts(node: Any, position: Position, parts: dict[Position, An
         if is_pydantic_model(type(node.value)) and find_registered_base(type(node.value)) is None:
             parts[position] = node.value
     elif isinstance(node, _TIME_TYPES):
-        if _loses_zone(node):
+        if loses_zone(node):
             parts[position] = node
     else:
         for index, child in enumerate(_list_children(node)):
             if type(child) not in SCALAR_TYPES:
                 _collect_lossy_parts(child, (*position, index), parts)
+
+
+def update_checksums(formats: Formats, plain: bytes, supplement: bytes) -> bytes:
+    """Make ``supplement`` apply to its plain form again, after entries were appended to the maps of that form."""
+    if not supplement:
+        return b""
+    corrections = {tuple(position): exact for position, _, exact in formats.decode_untyped(supplement)}
+    parts = find_parts(formats.decode_untyped(plain), corrections)
+    encode = formats.encode
+    return encode([(position, zlib.crc32(encode(data)), corrections[position]) for position, data in parts.items()])
 
 
 def find_parts(tree: Any, positions: Iterable[Position]) -> dict[Position, Any]:

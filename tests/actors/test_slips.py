@@ -128,9 +128,6 @@ async def test_a_handler_with_the_wrong_signature_is_named(base, members, messag
     [
         ("stop", take_nothing),
         ("on_child_exit", take_event),
-        ("migrate", lambda saved: saved),
-        ("migrate", take_event),
-        ("migrate_event", staticmethod(lambda name: [])),
     ],
 )
 async def test_a_wrong_hook_that_is_called_later_is_logged_at_the_start(hook, method, caplog, unconfigured):
@@ -142,8 +139,6 @@ async def test_a_wrong_hook_that_is_called_later_is_logged_at_the_start(hook, me
 async def test_hooks_with_unusual_but_right_signatures_are_not_logged(caplog, unconfigured):
     class Unusual(Actor):
         total: Durable[int] = 0
-        migrate = staticmethod(lambda saved: saved)
-        migrate_event = classmethod(lambda cls, name, data: [])
 
         async def start(self, eager=True):
             pass
@@ -154,40 +149,3 @@ async def test_hooks_with_unusual_but_right_signatures_are_not_logged(caplog, un
     async with System(store=MemoryStore()) as system:
         await system.spawn(Unusual, name="unusual")
     assert caplog.text == ""
-
-
-async def migrate_later(*saved):
-    return saved[-1]
-
-
-@pytest.mark.parametrize(
-    ("hook", "function", "message"),
-    [
-        ("migrate", lambda saved: saved.update(total=0), "migrate to return the fields as a dict, found NoneType"),
-        ("migrate", migrate_later, "migrate is not awaited: define it without async"),
-        ("migrate_event", migrate_later, "migrate_event is not awaited: define it without async"),
-    ],
-)
-async def test_a_migration_without_a_usable_result_is_named_and_leaves_the_state(hook, function, message):
-    class Recorder(Actor):
-        total: Durable[int] = 0
-
-        def apply(self, event: Add) -> None:
-            self.total += 1
-
-        async def receive(self, message):
-            if isinstance(message, Add) and hook == "migrate_event":
-                self.context.record(message)
-            elif isinstance(message, Add):
-                self.total += 1
-            return self.total
-
-    store = MemoryStore()
-    async with System(store=store) as system:
-        recorder = await system.spawn(Recorder, name="recorder")
-        await recorder.tell(Add(1))
-        assert await recorder.ask(Total()) == 1
-    async with System(store=store) as system:
-        with pytest.raises(StartFailed, match=message):
-            await system.spawn(type("Mistaken", (Recorder,), {hook: staticmethod(function)}), name="recorder")
-        assert await (await system.spawn(Recorder, name="recorder")).ask(Total()) == 1

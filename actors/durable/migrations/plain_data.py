@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import reduce
-from operator import getitem
 from typing import Any
 
 from actors.codec import Codec
@@ -35,26 +33,6 @@ def walk_keys(value: Any) -> Iterator[Any]:
         yield from value
     for item in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
         yield from walk_keys(item)
-
-
-def iter_changes(value: Any, other: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:
-    """The keys and indexes that lead to each part of ``value`` that ``other`` lacks or has changed."""
-    if isinstance(value, dict) and isinstance(other, dict):
-        for key in value.keys() - {UNSET_KEY}:
-            yield from iter_changes(value[key], other[key], (*path, key)) if key in other else [(*path, key)]
-    elif isinstance(value, list) and isinstance(other, list) and len(value) == len(other):
-        for index, versions in enumerate(zip(value, other, strict=True)):
-            yield from iter_changes(*versions, (*path, index))
-    elif type(value) is not type(other) or (value != other and repr(value) != repr(other)):  # NaN has not changed.
-        yield path or (None,)
-
-
-def has_path(value: Any, path: tuple[Any, ...]) -> bool:
-    try:
-        reduce(getitem, path, value)
-    except (LookupError, TypeError):
-        return False
-    return True
 
 
 def list_extra_paths(codec: Codec, body: bytes, other: bytes, path: str) -> list[str]:

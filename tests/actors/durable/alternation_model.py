@@ -41,25 +41,13 @@ def convert_event(name, data, old):
     return [(f"Paid{old + 1}" if name == f"Paid{old}" else name, data)]
 
 
-def define_hooks(version):
-    def migrate(self, saved):
-        for old in range(version):
-            saved = convert_fields(saved, old)
-        return saved
-
-    def migrate_event(self, name, data):
-        for old in range(version):
-            ((name, data),) = convert_event(name, data, old)
-        return [(name, data)]
-
-    return {"migrate": migrate, "migrate_event": migrate_event} if version else {}
-
-
 def define_steps(version):
     steps = {}
     for old in range(version):
-        steps[f"fields_{old}"] = migration(old + 1)(lambda _, saved, old=old: convert_fields(saved, old))
-        steps[f"event_{old}"] = migration(old + 1, events=True)(lambda _, *event, old=old: convert_event(*event, old))
+        steps[f"fields_{old}"] = migration(old + 1, defaults=True)(lambda _, saved, old=old: convert_fields(saved, old))
+        steps[f"event_{old}"] = migration(old + 1, events=True, defaults=True)(
+            lambda _, *event, old=old: convert_event(*event, old)
+        )
     return steps
 
 
@@ -98,32 +86,27 @@ async def pay(store, name, cls, message):
             return None
 
 
-async def alternate_versions(store, seed, *, is_numbered=False):
+async def alternate_versions(store, seed):
     chance = random.Random(seed)
     options = {"has_events": chance.random() < 0.5, "renames_classes": chance.random() < 0.3}
     classes = []
     for version in range(VERSIONS):
         base = classes[-1] if classes and chance.random() < 0.3 else Actor
-        classes.append(
-            define_version(version, base, (define_steps if is_numbered else define_hooks)(version), **options)
-        )
+        classes.append(define_version(version, base, define_steps(version), **options))
     name, lines, ids, oldest, history = f"account{seed}", [7], {}, 0, []
     await pay(store, name, classes[0], Pay(7))
     for _ in range(10):
         version = chance.randrange(VERSIONS)
-        # Without numbers, a class may only read if it is older than the last change or inherits a migrated field.
-        may_write = is_numbered or (version >= oldest and classes[version].__base__ is Actor)
-        amount = chance.randint(1, 9) if may_write and chance.random() < 0.3 else 0
+        amount = chance.randint(1, 9) if chance.random() < 0.3 else 0
         message = Pay(amount, options["has_events"] and chance.random() < 0.7)
         history.append((version, classes[version].__base__.__name__, message))
         shown = await pay(store, name, classes[version], message)
         if version < oldest:
-            assert not (is_numbered and shown), f"seed {seed}: an older class has started"
+            assert not shown, f"seed {seed}: an older class has started"
             continue
         expected = [line * 10 ** (version - oldest) for line in lines] + ([amount] if amount else [])
         context = f"seed {seed}, {options}: {history}"
         assert shown is not None, context
         assert (shown["balance"], shown["lines"]) == (sum(expected), expected), f"{shown}, {context}"
         assert all(ids.setdefault(key, value) == value for key, value in shown["ids"].items()), context
-        if amount or is_numbered:
-            lines, oldest = expected, version
+        lines, oldest = expected, version

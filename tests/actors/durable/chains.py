@@ -1,26 +1,21 @@
 """Generates chains of three to five versions of a class, and compares their answers with a plain model.
 
-The model applies each migration to the values that the actor has reported. Earlier releases can run this module:
-``python -m tests.actors.durable.chains COUNT`` prints the verdict of each chain.
+The model applies each migration to the values that the actor has reported.
 """
 
 import copy
 import dataclasses
-import json
-import logging
 import random
-import sys
 import uuid
+from itertools import groupby
 from typing import NamedTuple
 
 import msgspec
 import pydantic
 
-import actors
-from actors import Actor, Ask, Durable, StartFailed, System
-from actors.testing import MemoryStore, run
+from actors import Actor, Ask, Durable, System, migration
+from actors.testing import MemoryStore
 
-RIGHT, WARNED, SILENT = "right", "wrong with a warning", "silently wrong"
 SCOPES = ("top", "plan", "lines")
 GENERATED = object()
 
@@ -159,12 +154,10 @@ def define_version(kind, schema, migrations):
 
 
 class Chain:
-    """The versions of one class. With ``is_explicit``, each migration is numbered and has ``defaults=True``."""
+    """The versions of one class. A migration has ``defaults=True``, unless it fills a field that was deployed empty."""
 
-    def __init__(self, seed, is_explicit):
+    def __init__(self, seed):
         self.chance = chance = random.Random(f"chains/{seed}")
-        self.is_explicit = is_explicit
-        self.is_numbered = chance.random() < 0.5 or is_explicit
         self.kind = chance.choice(("dataclass", "struct", "model"))
         self.schema = {scope: {"amount": 1} for scope in SCOPES}
         self.settled, self.empty, self.count = set(), [], 0
@@ -186,7 +179,7 @@ class Chain:
         self.count += 1
         old = chance.choice(list(fields))
         new, default, roll = f"{old.partition('_')[0]}_{self.count}", fields[old], chance.random()
-        if roll < 0.04 and not self.is_explicit:
+        if roll < 0.04:
             self.empty.append(name := f"total_{self.count}")
             self.schema["top"][name] = 0
             self.settled.add(("top", name))
@@ -207,16 +200,12 @@ class Chain:
                 self.settled.add((scope, new))
 
     def _define_version(self):
-        steps = [edits for edits in self.edits if edits]
-        if self.is_numbered and hasattr(actors, "migration"):
-            options = {"defaults": True} if self.is_explicit else {}
-            migrations = {
-                f"step_{number}": actors.migration(number, **options)(lambda _, old, e=edits: apply_edits(old, e))
-                for number, edits in enumerate(steps, 1)
-            }
-        else:
-            all_edits = [edit for edits in steps for edit in edits]
-            migrations = {"migrate": lambda _, old: apply_edits(old, all_edits)} if steps else {}
+        groups = (groupby(edits, lambda edit: edit.style is not by_filling) for edits in self.edits)
+        steps = [(defaults, list(edits)) for version in groups for defaults, edits in version]
+        migrations = {
+            f"step_{number}": migration(number, defaults=defaults)(lambda _, old, e=edits: apply_edits(old, e))
+            for number, (defaults, edits) in enumerate(steps, 1)
+        }
         return define_version(self.kind, self.schema, migrations)
 
 
@@ -233,9 +222,9 @@ def includes(shown, expected):
     return shown == expected
 
 
-async def find_mismatch(seed, *, is_explicit=False):
+async def find_mismatch(seed):
     """Describe the first answer that differs from the model, if any."""
-    chain, store = Chain(seed, is_explicit), MemoryStore()
+    chain, store = Chain(seed), MemoryStore()
     chance, last_writer = chain.chance, 0
     await visit(store, chain.classes[0], True)
     model = await visit(store, chain.classes[0], True)
@@ -255,29 +244,6 @@ async def find_mismatch(seed, *, is_explicit=False):
             if not includes(shown, model):
                 return f"seed {seed}, version {version}: expected {model}, found {shown}"
             model = shown
-            is_convertible = all(edit.style is not by_type for edit in chain.edits[version])
-            if chance.random() < 0.2 and not chain.is_numbered and is_convertible:  # as in a rolling deploy
-                await visit(store, chain.classes[version - 1])
         if action == "write":
             model, last_writer = await visit(store, cls, True), version
     return None
-
-
-async def judge_chains(count):
-    """The verdict of each chain. A refusal to start counts as a warning."""
-    messages, verdicts, handler = [], [], logging.Handler(logging.WARNING)
-    handler.emit = lambda record: messages.append(record.getMessage())
-    logging.getLogger("actors").addHandler(handler)
-    for seed in range(count):
-        messages.clear()
-        sys.modules["actors.log"]._warned.clear()
-        try:
-            is_wrong, is_warned = await find_mismatch(seed), any("migrat" in message for message in messages)
-        except StartFailed:
-            is_wrong = is_warned = True
-        verdicts.append(RIGHT if not is_wrong else WARNED if is_warned else SILENT)
-    return verdicts
-
-
-if __name__ == "__main__":
-    print(json.dumps(run(judge_chains(int(sys.argv[1])))))

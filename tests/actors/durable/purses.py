@@ -2,6 +2,7 @@
 
 import msgspec
 
+import actors
 from actors import Actor, Ask, Durable, System
 
 
@@ -49,7 +50,17 @@ def add_cents(self, event: Added):
 Coins = define_class({"coins": int})
 CoinEvents = define_class({}, Coins, apply=add_coins)
 Cents = define_class({"cents": int})
-Migrating = define_class({}, Cents, migrate=convert_to_cents)
+Unnumbered = define_class({}, Cents, migrate=convert_to_cents)
+"""Only releases up to 0.7.0 start this class."""
+
+
+def define_first(convert, *, defaults=False):
+    """Migration 1, for classes with and without events."""
+    keep_event = actors.migration(1, events=True, defaults=defaults)(lambda _, *event: [event])
+    return {
+        "step": actors.migration(1, defaults=defaults)(lambda self, saved: convert(self, saved)),
+        "keep": keep_event,
+    }
 
 
 async def show(store, cls, amount=0):

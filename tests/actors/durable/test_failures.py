@@ -22,6 +22,7 @@ from actors import (
     StoreFailed,
     System,
     Tell,
+    migration,
 )
 from actors._core.loops import Loops
 from actors.clock import LoopClock
@@ -312,11 +313,12 @@ async def test_a_commit_in_stop_raises_the_failure_of_the_store():
     assert "the disk is full" in str(*failures)
 
 
-@pytest.mark.parametrize(("result", "cause"), [(None, "to return a list"), (asyncio.sleep, "define it without async")])
-async def test_a_wrong_result_of_migrate_event_is_named(result, cause):
+@pytest.mark.parametrize(("result", "cause"), [(None, "to return a list"), ({}, "to return a list")])
+async def test_a_wrong_result_of_a_migration_of_events_is_named(result, cause):
     class Migrating(Document):
-        def migrate_event(self, name, data):
-            return result and result(0)
+        @migration(1, events=True, defaults=True)
+        def convert(self, name, data):
+            return result
 
     async with System(store=(store := MemoryStore())) as system:
         await (await system.spawn(Document, name="paper")).ask(Note("a"))

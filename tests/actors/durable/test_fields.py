@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 import actors
-from actors import Actor, Ask, Durable, Ref, StartFailed, System
+from actors import Actor, Ask, Durable, Ref, StartFailed, System, migration
 from actors.actor import Actor as Root
 from actors.durable.fields import find_durable_fields
 from actors.testing import MemoryStore
@@ -51,7 +51,8 @@ class Second(Customer):
     tags: Durable[list[str]]
 
     @staticmethod
-    def migrate(saved: dict[str, Any]) -> dict[str, Any]:
+    @migration(1, defaults=True)
+    def convert(saved: dict[str, Any]) -> dict[str, Any]:
         if "street" in saved:
             saved["address"] = {"street": saved.pop("street")}
         return saved

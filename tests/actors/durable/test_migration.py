@@ -12,9 +12,11 @@ from tests.actors.durable.purses import (
     Cents,
     CoinEvents,
     Coins,
-    Migrating,
+    Unnumbered,
     add_cents,
+    convert_to_cents,
     define_class,
+    define_first,
     show,
 )
 from tests.actors.durable.releases_model import create_id
@@ -22,11 +24,11 @@ from tests.e2e.releases import CURRENT_TREE, extract_release, run_python
 
 
 class Doubling(Coins):
-    @migration(1)
+    @migration(1, defaults=True)
     def double(self, saved):
         return saved | {"coins": 2 * saved["coins"]}
 
-    @migration(1, events=True)
+    @migration(1, events=True, defaults=True)
     @staticmethod
     def double_event(name, data):
         return [(name, data)] * 2
@@ -34,7 +36,7 @@ class Doubling(Coins):
 
 class Rewarding(Doubling):
     @classmethod
-    @migration(2)
+    @migration(2, defaults=True)
     def reward(cls, saved):
         return saved | {"coins": saved["coins"] + 1}
 
@@ -44,13 +46,13 @@ class DoublingEvents(Doubling, CoinEvents):
 
 
 def keep(number):
-    return migration(number)(lambda self, saved: saved)
+    return migration(number, defaults=True)(lambda self, saved: saved)
 
 
 @pytest.mark.slow
 async def test_numbered_classes_that_take_turns_match_a_plain_model():
     for seed in range(60):
-        await alternate_versions(MemoryStore(), seed, is_numbered=True)
+        await alternate_versions(MemoryStore(), seed)
 
 
 @pytest.mark.parametrize(("writer", "coins"), [(Coins, 21), (Doubling, 11), (Rewarding, 10)])
@@ -98,12 +100,22 @@ async def test_reading_a_new_numbered_actor_stores_nothing():
         (DoublingEvents, CoinEvents, "has the number 1"),
         (Rewarding, Doubling, "has the number 2, and the class lacks migration 2"),
         (Coins, define_class({}, Coins, second=keep(2)), "has the number 0, and the class lacks migration 1"),
-        (Coins, define_class({}, Cents, typo=migration(1)(lambda _, saved: {"cent": 1})), "returns cent, which"),
-        (Coins, define_class({}, Coins, slip=migration(1)(lambda _, saved: None)), "expected migration 1 to return"),
+        (
+            Coins,
+            define_class({}, Cents, typo=migration(1, defaults=True)(lambda _, saved: {"cent": 1})),
+            "returns cent, which",
+        ),
+        (
+            Coins,
+            define_class({}, Coins, slip=migration(1, defaults=True)(lambda _, saved: None)),
+            "expected migration 1 to return",
+        ),
         (Coins, define_class({}, Coins, first=keep(1), third=keep(3)), "lacks migration 2; the numbers"),
         (Coins, define_class({}, Coins, first=keep(1), other=keep(1)), "migration 1 twice: first and other"),
-        (Coins, define_class({}, CoinEvents, first=keep(1)), r"@migration\(1, events=True\)"),
-        (Coins, define_class({}, Coins, migrate=keep(1)), "another name"),
+        (Coins, define_class({}, CoinEvents, first=keep(1)), r"@migration\(1, events=True, defaults=True\)"),
+        (Coins, Unnumbered, r"Purse.migrate has no number.*@migration\(1, defaults=True\)"),
+        (Coins, define_class({}, CoinEvents, migrate_event=print), r"@migration\(1, events=True, defaults=True\)"),
+        (Coins, define_class({}, Unnumbered, first=keep(1)), "visit all keys of the class with version 0.7.0"),
     ],
 )
 async def test_a_class_that_cannot_convert_the_state_does_not_start_and_changes_nothing(writer, reader, cause):
@@ -119,9 +131,13 @@ async def test_a_class_that_cannot_convert_the_state_does_not_start_and_changes_
 def test_the_decorator_names_its_misuse():
     for number in (0, "1", keep):
         with pytest.raises(TypeError, match="expected the number"):
-            migration(number)
+            migration(number, defaults=True)
     with pytest.raises(TypeError, match="without async"):
-        migration(1)(show)
+        migration(1, defaults=True)(show)
+    with pytest.raises(TypeError, match="defaults"):
+        migration(1)
+    with pytest.raises(TypeError, match="defaults=True or defaults=False"):
+        migration(1, defaults=None)
 
 
 async def test_a_subclass_can_override_a_migration():
@@ -130,26 +146,21 @@ async def test_a_subclass_can_override_a_migration():
     assert await show(store, define_class({}, Doubling, double=lambda _, saved: {"coins": 3})) == {"coins": 3}
 
 
-async def test_migrate_runs_before_the_numbered_migrations():
-    store = MemoryStore()
-    await show(store, Coins, 10)
-    both = define_class({}, Migrating, Coins, fee=migration(1)(lambda _, saved: {"cents": saved["cents"] - 1}))
-    assert [(await show(store, both))["cents"] for _ in range(2)] == [999, 999]
-
-
 async def test_a_later_step_receives_the_id_that_a_start_has_generated():
     store = MemoryStore()
     await show(store, Doubling, 10)
     with_id = define_class({"id": str}, Doubling, __init__=lambda self: setattr(self, "id", create_id()))
     shown = await show(store, with_id)
-    renamed = define_class({"uid": str}, Doubling, rename=migration(2)(lambda _, saved: {"uid": saved.get("id", "")}))
+    renamed = define_class(
+        {"uid": str}, Doubling, rename=migration(2, defaults=True)(lambda _, saved: {"uid": saved.get("id", "")})
+    )
     assert (await show(store, renamed))["uid"] == shown["id"]
 
 
 async def test_a_step_leaves_no_copy_of_the_old_data_and_keeps_unknown_fields():
     store = MemoryStore()
     store.apply([Change("ann", msgspec.msgpack.encode({"coins": 1, "points": 4}))])
-    convert = migration(1)(lambda _, saved: {"cents": 100 * saved.pop("coins"), **saved})
+    convert = migration(1, defaults=True)(lambda _, saved: {"cents": 100 * saved.pop("coins"), **saved})
     await show(store, define_class({}, Cents, convert=convert))
     assert await store.scan("") == [("ann", msgspec.msgpack.encode([1, {"cents": 100, "points": 4}]))]
 
@@ -176,4 +187,6 @@ async def test_an_earlier_release_and_this_one_read_each_others_unnumbered_state
     run_python(release, "-c", RELEASED_PROGRAM, path, "CoinEvents", 2)
     assert await show(path, define_class({"limit": int}, CoinEvents, limit=5)) == {"coins": 12, "limit": 5}
     assert run_python(release, "-c", RELEASED_PROGRAM, path, "CoinEvents", 1) == "{'coins': 13}\n"
-    assert await show(path, define_class({}, Migrating, apply=add_cents)) == {"cents": 1300}
+    assert await show(path, define_class({}, Cents, apply=add_cents, **define_first(convert_to_cents))) == {
+        "cents": 1300
+    }

@@ -51,19 +51,13 @@ def test_unknown_data_never_overrides_a_change(codec, stored, known, current, me
     ("written", "complete", "migrate", "restored"),
     [
         ({"a": 1}, {"a": 1, "id": 7, "//unset": ["id"]}, lambda data: {"b": 1}, {"b": 1, "id": 7}),
-        ({}, {"id": 7, "other": 8}, lambda data: {"uid": data["id"]}, {"uid": 7, "other": 8}),
         ({"a": 1, "b": {}}, {"a": 1, "b": {"a": 2}}, lambda data: {"b": {}}, {"b": {"a": 2}}),
         ({"a": [1]}, {"a": [1, 7]}, lambda data: {"b": data["a"]}, {"b": [1, 7]}),
         ({"a": {}, "b": []}, {"a": 1, "b": 1}, lambda data: {"a": {"c": 1}}, {"a": {"c": 1}}),
         ({"a": 1, "b": 1}, {"a": {"c": 1}, "b": [1]}, lambda data: {"a": {"d": 1}}, {"a": {"d": 1}}),
     ],
-    ids=["kept", "required", "deleted namesake", "array", "normalized to scalars", "normalized from scalars"],
+    ids=["kept", "deleted namesake", "array", "normalized to scalars", "normalized from scalars"],
 )
 def test_hidden_defaults_return_unless_the_migration_has_dealt_with_them(codec, written, complete, migrate, restored):
-    hidden = HiddenDefaults(codec, encode(written), encode(complete))
-    assert hidden.restore(hidden.call(migrate)) == restored
-
-
-def test_a_key_error_that_a_default_does_not_cure_is_raised(codec):
-    with pytest.raises(KeyError, match="id"):
-        HiddenDefaults(codec, encode({}), encode({"id": 7})).call(lambda data: {}["id"])
+    hidden = HiddenDefaults(codec, encode(written), encode(complete), are_shown=False)
+    assert hidden.split(migrate(hidden.build_input()))[1] == restored

@@ -22,7 +22,20 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from actors import Actor, ActorError, Ask, Down, Durable, Keyed, Refused, StartFailed, System, register_type, unlimited
+from actors import (
+    Actor,
+    ActorError,
+    Ask,
+    Down,
+    Durable,
+    Keyed,
+    Refused,
+    StartFailed,
+    System,
+    migration,
+    register_type,
+    unlimited,
+)
 from actors.testing import MemoryStore, run
 
 
@@ -303,7 +316,8 @@ async def test_stored_events_are_migrated() -> None:
     def apply(self: Any, event: Doubled) -> None:
         self.value.append(event.amount)
 
-    def migrate_event(name: str, data: Any) -> list[tuple[str, Any]]:
+    @migration(1, events=True, defaults=True)
+    def convert(name: str, data: Any) -> list[tuple[str, Any]]:
         return [("Doubled", {"amount": 2 * data["number"]})] * data["number"] if name == "Appended" else [(name, data)]
 
     def record_events(actor: Any) -> None:
@@ -312,7 +326,7 @@ async def test_stored_events_are_migrated() -> None:
 
     store = MemoryStore()
     await act(store, define_actor(list[int], [], record_events, apply=apply_appended))
-    assert await read_value(store, list[int], [], apply=apply, migrate_event=staticmethod(migrate_event)) == [2, 4, 4]
+    assert await read_value(store, list[int], [], apply=apply, convert=staticmethod(convert)) == [2, 4, 4]
 
 
 @pytest.mark.parametrize("ending", ["raises", "is cancelled by the stop"])
@@ -369,6 +383,7 @@ async def test_an_older_class_keeps_the_fields_of_a_newer_class() -> None:
 async def test_a_migration_that_leaves_the_old_field_runs_once() -> None:
     """SEMANTICS 22.14"""
 
+    @migration(1, defaults=True)
     def migrate(saved: dict[str, Any]) -> dict[str, Any]:
         return {**saved, "value": 100 * saved["coins"]} if "coins" in saved else saved
 

@@ -24,10 +24,6 @@ class Added(msgspec.Struct):
     coins: int
 
 
-class AddedCents(msgspec.Struct):
-    cents: int
-
-
 class Showing(Actor):
     async def receive(self, message: Add) -> dict:
         if message.coins:
@@ -49,10 +45,6 @@ class SmallerPurse(Purse):
 async def show(store, cls, coins=0, name="ann"):
     async with System(store=store) as system:
         return await (await system.spawn(cls, name=name)).ask(Add(coins))
-
-
-def convert_to_cents(self, saved):
-    return {"cents": 100 * saved["coins"]} if "coins" in saved else saved
 
 
 @pytest.mark.parametrize("kind", ["memory", "shared", "sqlite"])
@@ -137,48 +129,6 @@ async def test_the_generated_default_of_a_new_field_of_an_event_is_kept():
     store = MemoryStore()
     await show(store, Purse, 3)
     assert await show(store, Ledger) == await show(store, Ledger)
-
-
-async def test_a_forgotten_migration_of_events_is_logged_and_can_be_added():
-    """SEMANTICS 22.18"""
-
-    class Wallet(Showing):
-        cents: Durable[int] = 0
-        migrate = convert_to_cents
-
-        def apply(self, event: Added | AddedCents) -> None:
-            self.cents += msgspec.structs.astuple(event)[0]
-
-    class Corrected(Wallet):
-        def migrate_event(self, name, data):
-            return [("AddedCents", {"cents": 100 * data["coins"], "currency": "EUR"})]
-
-    store = MemoryStore()
-    await show(store, Purse, 3)
-    with capture_logs() as entries:
-        assert await show(store, Wallet) == {"cents": 10003}
-        assert await show(store, Corrected) == {"cents": 10300}
-    assert "Wallet.migrate_event" in entries[0]["remedy"]
-    assert entries[1]["dropped"] == ["AddedCents.currency"]
-
-
-@pytest.mark.parametrize(
-    ("migrate", "warning"),
-    [
-        (lambda _, saved: {"cent": 100 * saved["coins"], "card": {"pin": 1}}, "['cent', 'card.pin']"),
-        (lambda _, saved: {"cents": 100 * saved["coins"]}, "already migrated"),
-        (lambda _, saved: {"cents": 100 * saved.get("cents", 1)}, "already migrated"),
-    ],
-)
-async def test_a_faulty_migration_is_logged_and_a_read_leaves_the_state_unchanged(migrate, warning):
-    """SEMANTICS 22.18"""
-    store, snapshot = MemoryStore(), msgspec.msgpack.encode({"coins": 2})
-    store.apply([Change("ann", snapshot)])
-    members = {"__annotations__": {"cents": Durable[int], "card": Durable[Card]}, "migrate": migrate}
-    with capture_logs() as entries:
-        await show(store, type("Wallet", (Showing,), members))
-    assert warning in str(entries)
-    assert await store.scan("") == [("ann", snapshot)]
 
 
 async def test_an_actor_without_events_may_have_an_async_method_called_apply():

@@ -60,7 +60,7 @@ Member = define_member()
 ANN = describe(create(Member))
 
 
-@pytest.mark.parametrize("decorate", [migration(1), migration(1, defaults=True)])
+@pytest.mark.parametrize("decorate", [migration(1, defaults=False), migration(1, defaults=True)])
 @pytest.mark.parametrize(
     ("annotation", "move", "select"),
     [
@@ -85,7 +85,7 @@ async def test_a_model_that_a_migration_moves_keeps_its_exact_values(decorate, a
 async def test_models_with_equal_plain_data_keep_their_own_excluded_fields():
     store = MemoryStore()
     await load(store, list[Member], [create(Member, note=note) for note in "abc"])
-    step = migration(1)(lambda _, saved: {"value": saved["value"][:0:-1]})
+    step = migration(1, defaults=True)(lambda _, saved: {"value": saved["value"][:0:-1]})
     assert [member.note for member in await load(store, list[Member], step=step)] == ["c", "b"]
 
 
@@ -100,14 +100,14 @@ async def test_only_the_model_that_a_migration_edits_is_validated_again():
     store = MemoryStore()
     await load(store, club, club(title="x", members=[create(Member, "demo"), create(Member)]))
     for _ in range(2):
-        loaded = await load(store, club, migrate=drop_demo)
+        loaded = await load(store, club, step=migration(1, defaults=True)(drop_demo))
         assert (loaded.title, list(map(describe, loaded.members))) == ("digest(digest(x))", [ANN])
 
 
 async def test_a_moved_time_keeps_its_zone_and_gives_it_to_no_equal_time():
     store = MemoryStore()
     await load(store, list[datetime], [PARIS, PARIS.astimezone(UTC)])
-    step = migration(1)(lambda _, saved: {"value": [*saved["value"][::-1], saved["value"][0]]})
+    step = migration(1, defaults=True)(lambda _, saved: {"value": [*saved["value"][::-1], saved["value"][0]]})
     zones = [str(time.tzinfo) for time in await load(store, list[datetime], step=step)]
     assert zones == ["UTC", "Europe/Paris", "Europe/Paris"]
 
@@ -128,7 +128,7 @@ async def test_a_model_that_moves_in_an_event_keeps_its_exact_values():
 
     store = MemoryStore()
     await show(store, define_version("users"), 1)
-    step = migration(1, events=True)(lambda _, name, data: [(name, {"members": data["users"][1:]})])
+    step = migration(1, events=True, defaults=True)(lambda _, name, data: [(name, {"members": data["users"][1:]})])
     assert await show(store, define_version("members", step=step)) == {"notes": [repr(ANN)]}
 
 
@@ -154,7 +154,9 @@ async def test_models_keep_their_exact_values_when_their_classes_get_new_names()
 async def test_a_renamed_member_of_a_union_keeps_its_exact_values():
     store, other, renamed = MemoryStore(), define_member("Guest"), define_member("Person")
     await load(store, list[Member | other], [create(Member)])
-    step = migration(1)(lambda _, saved: {"value": [item | {"//class": "Person"} for item in saved["value"]]})
+    step = migration(1, defaults=True)(
+        lambda _, saved: {"value": [item | {"//class": "Person"} for item in saved["value"]]}
+    )
     (member,) = await load(store, list[other | renamed], step=step)
     assert (type(member), describe(member)) == (renamed, ANN)
 
@@ -162,7 +164,9 @@ async def test_a_renamed_member_of_a_union_keeps_its_exact_values():
 async def test_a_model_that_a_migration_turns_into_another_member_of_its_union_gets_that_class():
     store, guest = MemoryStore(), define_member("Guest")
     await load(store, list[Member | guest], [create(Member)])
-    step = migration(1)(lambda _, saved: {"value": [item | {"//class": "Guest"} for item in saved["value"]]})
+    step = migration(1, defaults=True)(
+        lambda _, saved: {"value": [item | {"//class": "Guest"} for item in saved["value"]]}
+    )
     assert [type(item) for item in await load(store, list[Member | guest], step=step)] == [guest]
 
 
@@ -227,7 +231,7 @@ async def test_a_numbered_migration_may_add_no_undeclared_name_at_any_depth(cls)
     store.apply([Change("ann", msgspec.msgpack.encode({"value": {"coins": 6, "old": 1}}))])
 
     def convert_to(name):
-        return migration(1)(lambda _, saved: {"value": {key: [{name: 0, "old": saved["value"]["old"]}]}})
+        return migration(1, defaults=True)(lambda _, saved: {"value": {key: [{name: 0, "old": saved["value"]["old"]}]}})
 
     with pytest.raises(StartFailed, match=rf"returns value\.{key}\[\]\.cent, which"):
         await load(store, dict[UUID, list[cls]], step=convert_to("cent"))
@@ -245,7 +249,7 @@ async def test_a_numbered_migration_may_add_a_name_that_a_validator_converts():
 
     store = MemoryStore()
     await show(store, Coins, 6)
-    step = migration(1)(lambda _, saved: {"value": {"euros": saved["coins"]}})
+    step = migration(1, defaults=True)(lambda _, saved: {"value": {"euros": saved["coins"]}})
     assert (await load(store, Price, step=step)).cents == 600
 
 
@@ -253,7 +257,7 @@ async def test_a_numbered_migration_may_add_no_undeclared_name_to_an_event():
     """SEMANTICS 22.23"""
     store = MemoryStore()
     await show(store, CoinEvents, 6)
-    step = migration(1, events=True)(lambda _, name, data: [(name, {"coin": data["coins"]})])
+    step = migration(1, events=True, defaults=True)(lambda _, name, data: [(name, {"coin": data["coins"]})])
     with pytest.raises(StartFailed, match=r"returns Added\.coin, which"):
         await show(store, define_class({}, CoinEvents, step=step))
 

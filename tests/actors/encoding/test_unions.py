@@ -13,7 +13,7 @@ import msgspec
 import pydantic
 import pytest
 
-from actors import Actor, Ask, Durable, Jobs, StartFailed, System, Tell, submit
+from actors import Actor, Ask, Durable, Jobs, StartFailed, System, Tell, migration, submit
 from actors.message import MessageMeta
 from actors.testing import MemoryStore
 from tests.actors.encoding.released_history import DUMP, VALUES, History, Noted, Said, assign
@@ -204,8 +204,8 @@ async def test_a_migration_keeps_the_classes_and_a_single_class_reads_the_data()
     store = MemoryStore()
     await store_value(store, list[Text | ToolCall], [Text(text="a"), Text(text="b")])
     assert await load_value(store, list[Text]) == [Text(text="a"), Text(text="b")]
-    drop_first = staticmethod(lambda saved: {"value": saved["value"][1:]})
-    assert await load_value(store, list[ToolCall | Text], migrate=drop_first) == [Text(text="b")]
+    drop_first = migration(1, defaults=True)(lambda _, saved: {"value": saved["value"][1:]})
+    assert await load_value(store, list[ToolCall | Text], step=drop_first) == [Text(text="b")]
 
 
 async def test_a_stored_class_that_the_union_lacks_is_named():
