@@ -205,6 +205,8 @@ class Codec:
 
     def build_unpackable_error(self, value: Any, error: Exception) -> Unpackable:
         """Raises ``TypeError`` if ``value`` is the class of a message or struct."""
+        if isinstance(error, Unpackable):
+            return error
         if isinstance(value, msgspec.StructMeta):
             raise TypeError(
                 f"expected an instance, found the class {value.__name__}: write {value.__name__}(...)"

@@ -77,7 +77,8 @@ class System(Runtime):
     - ``clock``: the source of time; by default that of the event loop.
     - ``seed``: makes all randomness reproducible.
     - ``tap``: called as ``tap(header, frame)`` for every frame put into a mailbox.
-    - ``drain_seconds``: how long ``stop`` first lets the actors finish their work, queued messages included.
+    - ``drain_seconds``: how long ``stop`` first lets the actors finish their work, queued messages included. By
+      default it waits up to ten seconds, and only for the messages that durable actors have accepted.
     - ``stop_seconds``: deadline of the rest of ``stop``.
     - ``intensity``: the restart limit of each actor without a parent.
     - ``given_up``: called as ``given_up(ref, exit)`` when such an actor exceeds it. Without this function, and if
@@ -86,6 +87,7 @@ class System(Runtime):
     - ``store``: keeps the ``Durable`` fields of actors: the path of an SQLite file, or an object with the methods of
       ``actors.durable.store.Store``. With a ``SharedStore``, which is ``EtcdStore`` of
       ``actors.durable.etcd`` or ``PostgresStore`` of ``actors.durable.postgres``, systems share ``Keyed`` actors.
+    - ``stable_name``: declares that ``name`` is the same in each run, although it looks random (guarantee 24.4).
     - ``network`` and ``limits``: how connections to other nodes are made, and their bounds.
     """
 
@@ -99,7 +101,7 @@ class System(Runtime):
         clock: Clock | None = None,
         seed: int | None = None,
         tap: Tap | None = None,
-        drain_seconds: float = 0.0,
+        drain_seconds: float | None = None,
         stop_seconds: float = 30.0,
         intensity: Intensity | None = None,
         given_up: Callable[[Ref[Any], Exit], object] | None = None,
@@ -107,8 +109,9 @@ class System(Runtime):
         network: Network | None = None,
         limits: Limits | None = None,
         store: str | Path | Store | SharedStore | None = None,
+        stable_name: bool = False,
     ) -> None:
-        if not (isinstance(drain_seconds, int | float) and drain_seconds >= 0):
+        if not (drain_seconds is None or (isinstance(drain_seconds, int | float) and drain_seconds >= 0)):
             raise ValueError(f"drain_seconds: expected 0 or more, found {drain_seconds!r}")
         super().__init__(check_node_name(name), seed, tap)
         self.remoting = Remoting(self, network or SocketNetwork(), limits or Limits())
@@ -126,6 +129,7 @@ class System(Runtime):
         self._stop_seconds = stop_seconds
         self._shutdown: Shutdown | None = None
         self._store = store
+        self._has_stable_name = stable_name
         self._default_specs: dict[type, tuple[ChildSpec, str]] = {}
 
     @classmethod
@@ -160,7 +164,7 @@ class System(Runtime):
     ) -> None:
         block_task, self._block_task = self._block_task, None
         if not self._is_block_cancelled:
-            await self._stop_and_wait()
+            await self._stop_and_wait(is_normal=error is None)
             self._raise_interruption()
             return
         if not isinstance(error, asyncio.CancelledError):
@@ -168,7 +172,7 @@ class System(Runtime):
                 # The ``async with`` block ended before its cancellation arrived, so absorb the cancellation here.
                 await asyncio.tasks.sleep(0.0)
         other_cancellations = block_task is not None and block_task is asyncio.current_task() and block_task.uncancel()
-        await self._stop_and_wait()
+        await self._stop_and_wait(is_normal=False)
         self._raise_interruption()
         is_cancelled_for_it = isinstance(error, asyncio.CancelledError) and not other_cancellations
         if self._escalated is not None and (error is None or is_cancelled_for_it):
@@ -195,9 +199,9 @@ class System(Runtime):
         if self._shutdown is not None:
             await self._shutdown.run(self._drain_seconds if drain_seconds is None else drain_seconds)
 
-    async def _stop_and_wait(self) -> None:
+    async def _stop_and_wait(self, *, is_normal: bool) -> None:
         with anyio.CancelScope(shield=True):  # A cancelled anyio scope would otherwise cut the drain short.
-            await self.stop()
+            await self.stop(drain_seconds=None if is_normal else self._drain_seconds or 0.0)
             if self._shutdown is not None:
                 await self._shutdown.wait_until_done()  # Another task may have begun the stop.
 
@@ -214,9 +218,11 @@ class System(Runtime):
             store = self._store = SqliteStore(store)
         if hasattr(store, "session"):
             from actors.durable.claims import Claims
+            from actors.durable.stranded import looks_random
 
             session = store.session(self.name)
             journal = Journal(session, self.loops)
+            journal.doubtful_name = self.name if looks_random(self.name) and not self._has_stable_name else ""
             self.claims = Claims(self, session, journal, lambda: self.remoting.public)
         else:
             journal = Journal(store, self.loops)

@@ -136,11 +136,11 @@ class IdleTimeout:
 class Alarm:
     """Delivers one message as a signal: before all queued messages and even if the mailbox is full."""
 
-    __slots__ = ("_cell", "_handle", "_message", "_trace")
-    _counts_as_work = True
+    __slots__ = ("_cell", "_counts_as_work", "_handle", "_message", "_trace")
 
     def __init__(self, cell: Cell, seconds: float, message: Tell) -> None:
         self._cell = cell
+        self._counts_as_work = True
         self._message = message
         self._trace = current.current_cause()
         _register_timer(cell, self)

@@ -11,6 +11,7 @@ import msgspec
 from actors._core import lifecycle
 from actors._core.cell import Cell, State
 from actors._core.drain import count_handled_remotely, has_placed_actors, has_work_or_timers, walk_subtree
+from actors._core.next_instance import NextInstanceWatch, Watches
 from actors._core.owned import start_background
 from actors._core.restart_manager import RestartManager
 from actors.errors import ActorError, KeyRefused, StartFailed, StateUnreadable
@@ -32,7 +33,7 @@ MAX_LOGGED_PATH = 200
 class KeyedRestartManager(RestartManager):
     """The children of a ``Keyed`` actor."""
 
-    __slots__ = ("_claims", "_idle_seconds", "_passes_key", "_successors", "_template")
+    __slots__ = ("_claims", "_idle_seconds", "_passes_key", "_template", "_watches", "successors")
 
     def __init__(self, cell: Cell, keyed: Keyed) -> None:
         super().__init__(cell, intensity=keyed.intensity)
@@ -45,9 +46,21 @@ class KeyedRestartManager(RestartManager):
         self._template._check_arguments(*self._list_key_arguments("key"))
         claims = cell.system.claims
         self._claims = None if claims is None or claims.holds(cell) else claims  # set if other systems share the keys
-        self._successors: dict[
-            str, Cell
-        ] = {}  # by name: actors that start once the previous actor of their key has stopped
+        self.successors: dict[str, Cell] = {}
+        """By name: actors that start once the previous actor of their key has stopped."""
+        self._watches: Watches = {}
+
+    def watch_next_instance(self, name: str, watcher: Cell) -> None:
+        """Let ``watcher`` watch the key ``name`` as soon as that has an instance, whatever starts the instance."""
+        cell = self.children.get(name)
+        if cell is not None and cell.state is State.RUNNING:
+            watcher.start_watching(cell.ref)
+        elif watcher not in self._watches.get(name, ()):
+            NextInstanceWatch(self._watches, name, watcher)
+
+    def unwatch_next_instance(self, name: str, watcher: Cell) -> None:
+        if watcher in self._watches.get(name, ()):
+            self._watches[name][watcher].cancel()
 
     def start_waking_keys(self) -> None:
         """From now on, start the keys that have unfinished work in the store without waiting for a message."""
@@ -68,10 +81,10 @@ class KeyedRestartManager(RestartManager):
         """Create the actor called ``name``, which accepts messages at once. None if its parent is not running."""
         if self._cell.state is not State.RUNNING:
             return None
-        cell = self._successors.get(name)
+        cell = self.successors.get(name)
         if cell is None:
             cell = Cell(self._cell.system, self._cell, name, f"{self._cell.path}/{name}", self._build_child_spec(name))
-            self._successors[name] = cell
+            self.successors[name] = cell
             if name not in self.children:
                 self._start_successor(name)
         return cell
@@ -90,11 +103,11 @@ class KeyedRestartManager(RestartManager):
         super().remove(cell)
         if self._claims is not None:
             self._claims.release(cell)
-        if cell.name in self._successors:
+        if cell.name in self.successors:
             self._start_successor(cell.name)
 
     def _start_successor(self, name: str) -> None:
-        cell = self._successors.pop(name)
+        cell = self.successors.pop(name)
         if self._cell.state is not State.RUNNING:
             lifecycle.mark_dead(cell, Exit(SHUTDOWN))
             return
@@ -119,7 +132,7 @@ class KeyedRestartManager(RestartManager):
             await self._repair_child(cell, exit_, may_recover and should_restart_after(cell.spec.restart, exit_))
         else:
             self._get_restart_state(cell).task = None
-            self._set_idle_timeout(cell)
+            self._on_instance_started(cell)
 
     async def _find_host(self, cell: Cell) -> bool:
         """Decide whether the actor runs here or on another node. Returns False if the actor is no longer needed."""
@@ -151,7 +164,7 @@ class KeyedRestartManager(RestartManager):
             return exit_
         failure = await super()._start_next_instance(cell, exit_)
         if failure is None:
-            self._set_idle_timeout(cell)
+            self._on_instance_started(cell)
         return failure
 
     def on_instance_ended(self, cell: Cell, exit_: Exit) -> None:
@@ -176,6 +189,12 @@ class KeyedRestartManager(RestartManager):
         cell.record_exit(exit_ := Exit(SHUTDOWN))
         cell.notify_watchers(Exit(SHUTDOWN, SYSTEM_STOPS), False)
         self._get_restart_state(cell).task = self._start_repair_task(self._finish_or_reactivate(cell, exit_), cell.path)
+
+    def _on_instance_started(self, cell: Cell) -> None:
+        for watcher, watch in list(self._watches.get(cell.name, {}).items()):
+            watch.cancel()
+            watcher.start_watching(cell.ref)
+        self._set_idle_timeout(cell)
 
     def _set_idle_timeout(self, cell: Cell) -> None:
         """Set the idle timeout, unless ``start`` has set one.

@@ -80,6 +80,8 @@ class Runtime(ABC):
         self.spans: Spans | None = None
         self.journal: Journal | None = None
         self.claims: Claims | None = None
+        self.placed_keys: set[str] = set()
+        """In a worker process, the paths of the actors whose stand-ins belong to a ``Keyed``."""
         self.state_keys: dict[str, str] = {}
         """For each actor that another node has spawned here, by path: the key of its state in the store."""
         self.cells: dict[str, Cell] = {}

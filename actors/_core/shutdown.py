@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Coroutine
+from typing import TYPE_CHECKING, Any
 
 import anyio
 
@@ -21,6 +22,9 @@ if TYPE_CHECKING:
     from actors._core.signals import SignalHandler
     from actors._core.worker import Workers
     from actors.remoting.remoting import Remoting
+
+DURABLE_DRAIN_SECONDS = 10.0
+"""How long durable actors get for their accepted messages, unless ``drain_seconds`` is set."""
 
 
 class Shutdown:
@@ -53,8 +57,8 @@ class Shutdown:
         if self._done is not None and not self._done.done():
             await _wait_despite_cancellation(self._done)
 
-    async def run(self, drain_seconds: float) -> None:
-        """Drain and stop the system, unless a stop has already begun.
+    async def run(self, drain_seconds: float | None) -> None:
+        """Drain and stop the system, unless a stop has already begun. With None, only durable actors are drained.
 
         Cancelling the caller ends the drain, but the cancellation is raised only when the system has stopped.
         """
@@ -69,8 +73,12 @@ class Shutdown:
             return
         self._done = system.loop.create_future()
         try:
-            if drain_seconds > 0:
-                await self._drain_actors(drain_seconds)
+            if drain_seconds is None and system.journal is not None:
+                await self._wait_for_drain(self._wait_for_durable_actors())
+            elif drain_seconds:
+                if self._handover is not None:
+                    self._handover.begin_drain()
+                await self._wait_for_drain(self._wait_for_work(drain_seconds))
         finally:
             if system.claims is None or not self._remoting.peers:
                 system._mark_closed()
@@ -85,10 +93,8 @@ class Shutdown:
         if signals is not None:
             signals.close()
 
-    async def _drain_actors(self, seconds: float) -> None:
-        if self._handover is not None:
-            self._handover.begin_drain()
-        draining = self._draining = self._system.create_task(self._wait_for_work(seconds), "drain")
+    async def _wait_for_drain(self, wait: Coroutine[Any, Any, bool]) -> None:
+        draining = self._draining = self._system.create_task(wait, "drain")
         try:
             await asyncio.wait([draining])
         finally:
@@ -97,6 +103,11 @@ class Shutdown:
             log.warning(
                 "the system stops before its actors have finished", system=self._system.name, setting="drain_seconds"
             )
+
+    async def _wait_for_durable_actors(self) -> bool:
+        from actors.durable.accepted import AcceptedMessages  # needed only with a store
+
+        return await AcceptedMessages(self._system).wait_until_handled(DURABLE_DRAIN_SECONDS)
 
     async def _wait_for_work(self, seconds: float) -> bool:
         """Returns False on timeout."""

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from actors._core.slips import EVENT_SIGNATURES, SIGNATURES, warn_about_signatures
 from actors.durable.fields import DurableFields, find_durable_fields
-from actors.durable.lookalikes import warn_about_lookalikes
+from actors.durable.lookalikes import refuse_lookalikes
 
 if TYPE_CHECKING:
     from actors.exit import Exit
@@ -22,7 +22,7 @@ def prepare_actor_class(cls: Any, root: type) -> None:
         warn_about_signatures(cls, SIGNATURES)
         if fields is not None and fields.events is not None:
             warn_about_signatures(cls, EVENT_SIGNATURES)
-        warn_about_lookalikes(cls, root, fields.types if fields else ())
+        refuse_lookalikes(cls, root, fields.types if fields else ())
         if fields is not None:
             _wrap_lifecycle_hooks(cls, fields)
         cls._durable = fields
@@ -39,19 +39,22 @@ def _wrap_lifecycle_hooks(cls: Any, fields: DurableFields) -> None:
 
         saver = self.context._saver = StateSaver(self.context._cell, self, fields)
         await saver.load()
-        await inner_start(self)
-        saver.finish_start()
+        if not saver.is_erasing:
+            await inner_start(self)
+            saver.finish_start()
 
     async def stop(self: Any, exit: Exit) -> None:
         saver = getattr(self.context, "_saver", None)
         if saver is None or saver.ending:  # not loaded, or called by ``stop`` of a subclass
             await inner_stop(self, exit)
             return
+        if saver.is_erasing:
+            return
         saver.begin_stop(exit)
         try:
             await inner_stop(self, exit)
             saver.end(exit)
         finally:
-            await saver.end_subscriptions()
+            await saver.finish_erasure()
 
     cls.start, cls.stop = start, stop

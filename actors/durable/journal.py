@@ -10,7 +10,7 @@ from typing import Any
 from actors._core.loops import Loops
 from actors.durable.isolation import call_for_keys, convert_failure, fail_waiters
 from actors.durable.store import Change, Store, Stored
-from actors.errors import StoreFailed
+from actors.errors import KeyRefused, StoreFailed
 from actors.log import log
 
 NOTIFICATIONS_PER_TURN = 256
@@ -66,6 +66,8 @@ class Journal:
         self.mark_scanner: Any = None  # created by ``wakeups`` for the first ``Keyed``
         self.due_marks: dict[str, list[str]] = {}
         """The store keys of the due wake-up marks that the last scan found, by the state key of their actor."""
+        self.doubtful_name = ""
+        """The name of a system on a shared store that looks random, until something is found under that name."""
         self.lease = 1
         """The number of the lease in a shared store. States loaded under an earlier one are not saved any more."""
 
@@ -84,6 +86,8 @@ class Journal:
 
     async def load(self, key: str) -> Stored:
         """The stored state of ``key``, after the changes of its last actor. Raises ``StoreFailed``."""
+        if self.doubtful_name:
+            await self._check_name(key)
         while (entry := self.find_pending_entry(key)) is not None:
             await wait_for_commit(entry)
         if key not in self._loads:
@@ -91,6 +95,19 @@ class Journal:
         if self._loader is None or self._loader.done():
             self._loader = self._loops.start("loads", self._run_pending_loads, "load the state of actors")
         return await asyncio.shield(self._loads[key])
+
+    async def _check_name(self, key: str) -> None:
+        """Refuse a key that belongs to this system, if the next run would probably look for it under another name."""
+        name = self.doubtful_name
+        if key.startswith(f"/{name}/"):
+            if not await self.list_keys(f"/{name}/", "", 1):
+                raise KeyRefused(
+                    f"of {name}",
+                    "a durable actor without a key is stored under the name of its system, which looks random; give "
+                    "the system a name that it keeps, or run the actor under a Keyed, whose keys any system takes "
+                    "over; if this name is the same in each run, write System(stable_name=True)",
+                )
+            self.doubtful_name = ""
 
     async def _run_pending_loads(self) -> None:
         while self._loads:
@@ -113,6 +130,8 @@ class Journal:
 
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
         """The states whose keys begin with ``prefix``, after all changes made before. Raises ``StoreFailed``."""
+        if self.doubtful_name:
+            await self._check_name(prefix)
         for key in [*self._writing, *self._queued]:
             entry = self.find_pending_entry(key) if key.startswith(prefix) else None
             if entry is not None:

@@ -1,7 +1,4 @@
-"""Warns about declarations that look durable but store nothing.
-
-They are neither stored nor refused, because their actors may run without a store or a name.
-"""
+"""Refuses declarations that look durable but store nothing."""
 
 from __future__ import annotations
 
@@ -17,23 +14,19 @@ from typing import Annotated, Any, get_args, get_origin
 from actors.durable import DURABLE_MARKER, Durable
 from actors.durable.fields import evaluate_field_annotation
 from actors.encoding.annotations import read_annotations
-from actors.log import warn_once
 
 MAX_DEPTH = 8
 """How deep an annotation is searched. An alias can refer to itself."""
 
 
-def warn_about_lookalikes(cls: type, root: type, stored: Container[str]) -> None:
-    """Examine ``cls``, a subclass of ``root`` whose durable fields are ``stored``."""
+def refuse_lookalikes(cls: type, root: type, stored: Container[str]) -> None:
+    """Examine ``cls``, a subclass of ``root`` whose durable fields are ``stored``. Raises ``TypeError``."""
     for base in cls.__mro__:
         if base in root.__mro__:
             continue
         for name, remedy in _list_declarations(base, follows_root=cls.__mro__.index(base) > cls.__mro__.index(root)):
             if name not in stored:
-                field = f"{cls.__qualname__}.{name}"
-                warn_once(
-                    "a field looks durable but is not stored", (cls.__module__, field), field=field, remedy=remedy
-                )
+                raise TypeError(f"{cls.__qualname__}.{name} looks durable but would not be stored: {remedy}")
 
 
 def _list_declarations(cls: type, *, follows_root: bool) -> Iterator[tuple[str, str]]:

@@ -8,37 +8,39 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from actors._core.asks import OK
 from actors._core.call import TickCall, read_call
 from actors._core.cell import Cell, State
-from actors._core.lifecycle import wait_until_done
 from actors._core.owned import ELSEWHERE, Later
 from actors.codec import Frame
 from actors.durable.fields import DurableFields
 from actors.durable.journal import Journal, JournalEntry, wait_for_commit
 from actors.durable.key import state_key
 from actors.durable.reminders import Delivery, Reminders
+from actors.durable.snapshot import TOMBSTONE
 from actors.durable.state import REPLY_EVENT_PREFIXES, ActorState
-from actors.durable.store import Change
+from actors.durable.store import Change, Stored
 from actors.durable.stranded import warn_about_unstable_key
-from actors.durable.wakeups import WakeupMark
+from actors.durable.wakeups import PREFIX, Wakeup, WakeupMark, parse_mark_key
 from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed, Unpackable
-from actors.exit import CRASHED, MOVED, Exit, describe_error
+from actors.exit import CRASHED, MOVED, NORMAL, Exit, describe_error
 from actors.log import log
 
 if TYPE_CHECKING:
     from actors._core.cell import Instance
+    from actors.durable.erasure import Erasure
     from actors.durable.replies import Replies
 
 MAX_PENDING_EVENTS = 1024
 """Events of one actor that wait for a commit. Beyond that its handler waits, too."""
 LISTING_SECONDS = 1.0
-"""How long an erasure waits for the list of subscriptions, in order to delete them in the same commit."""
-LISTING_SHARE = 0.8
-"""The part of ``stop_seconds`` that the listing may take, so that it ends before the actor is cancelled."""
+"""How long an erasure waits for the list of what else it deletes, in order to do so in the same commit."""
+TOMBSTONE_SECONDS = 20.0
+"""After this time, a key whose erasure was interrupted is started to complete it."""
 
 
 class StateSaver:
@@ -63,13 +65,20 @@ class StateSaver:
         self._entry: JournalEntry | None = None  # the last changes that were not stored immediately
         self._erase_pending = False  # ``erase`` was called, and the next save deletes the state
         self._erased = self._had_children = False
-        self._ended_subscriptions: list[Change] | None = None  # what the erasure deletes besides the state
-        self._listing: asyncio.Task[None] | None = None  # sets ``_ended_subscriptions``
+        self._has_tombstone = False  # in place of the state
+        self._erasure: Erasure | None = None  # created on first use
+        self.is_erasing = False
+        """Whether the instance only completes an interrupted erasure, and gets neither ``start`` nor ``stop``."""
+        self.deferred_frames: dict[Awaitable[Any], Frame] = {}
+        """The messages whose ``later`` coroutines still run."""
         self._saving_disabled = True  # not loaded yet, has ended, or the fields may be half changed
 
     async def load(self) -> None:
         """Set the fields and save them after each message from now on. Raises ``StateUnreadable``, ``StoreFailed``."""
         stored = await self._journal.load(self._key)
+        if stored.state == TOMBSTONE:
+            await self._complete_interrupted_erasure()
+            stored = Stored()
         self._state.set_defaults()
         self._handling = True
         try:
@@ -84,6 +93,9 @@ class StateSaver:
             raise StateUnreadable(self._cell.path, cause) from error
         if self._state.reminders is not None or self._key in self._journal.due_marks:
             self._write_reminders()  # The mark is rewritten, or deleted if stale.
+        if self.is_erasing:
+            self._cell.signal(lambda cell: cell.end(Exit(NORMAL)))
+            return
         self._cell.receive = self.receive
         self._saving_disabled = False
 
@@ -121,7 +133,11 @@ class StateSaver:
         return Reminders(self._cell, self._journal.max_change_bytes / 2, self._save_reminders_between_messages)
 
     def _save_reminders_between_messages(self) -> None:
-        if not self._handling and not self._saving_disabled:
+        if not self._handling:
+            self._save_or_crash()
+
+    def _save_or_crash(self) -> None:
+        if not self._saving_disabled:
             try:
                 self.save()
             except Exception as error:
@@ -153,13 +169,10 @@ class StateSaver:
         change = self._state.collect_reminder_change([])
         self._write_change(change if self._replies is None else self._replies.append_events(change.events))
 
-    def _write_change(self, change: Change) -> JournalEntry:
+    def _write_change(self, change: Change, deletions: Sequence[Change] = ()) -> JournalEntry:
         if self._journal.lease != self._lease:
             raise StoreFailed(self._key, "the lease under which the state was loaded is over")
-        marks = self._move_mark()
-        if self._erased and self._ended_subscriptions:
-            marks, self._ended_subscriptions = marks + self._ended_subscriptions, []
-        entry = self._journal.write(change, marks)
+        entry = self._journal.write(change, [*self._move_mark(), *deletions])
         if entry is not self._entry:
             self._entry = entry
             entry.callbacks.append(self._crash_on_store_failure)
@@ -168,15 +181,17 @@ class StateSaver:
     def _move_mark(self) -> list[Change]:
         reminders = self._state.reminders
         if self._mark is None:
-            if reminders is None and self._key not in self._journal.due_marks:
+            if reminders is None and not self._has_tombstone and self._key not in self._journal.due_marks:
                 return []
             self._mark = WakeupMark(self._cell, self._journal, self._key)
+        if self._has_tombstone:
+            return self._mark.move(Wakeup(self._cell.system.clock.time() + TOMBSTONE_SECONDS))
         return self._mark.move(None if reminders is None or self._erased else reminders.find_wakeup())
 
     async def commit(self) -> None:
         """Save, and wait until everything is stored. Raises ``StoreFailed``."""
         if self._erase_pending:
-            await self._find_subscriptions()
+            await self._require_erasure().find_remains(LISTING_SECONDS)
         entry = self.save()
         failure = None if entry is None else await wait_for_commit(entry)
         if failure is not None:
@@ -195,37 +210,51 @@ class StateSaver:
         else:
             self._erase_pending = True
 
+    def _require_erasure(self) -> Erasure:
+        if self._erasure is None:
+            from actors.durable.erasure import Erasure  # needed only here
+
+            self._erasure = Erasure(self._cell, self._journal, self._key)
+        return self._erasure
+
     def _write_erasure(self) -> None:
-        self._erase_pending, self._erased = False, True
-        self._had_children = self._cell.restart_manager is not None  # Their topics run until the instance ends.
-        self._write_change(Change(self._key, b""))
+        erasure, self._erase_pending, self._erased = self._require_erasure(), False, True
+        self._had_children = self._cell.restart_manager is not None  # They run until the instance ends.
+        remains = erasure.remains
+        self._has_tombstone = erasure.is_key and (self._had_children or remains is None or bool(remains.descendants))
+        deletions = [Change(key, b"") for key in remains.subscriptions] if remains else []
+        self._write_change(Change(self._key, TOMBSTONE if self._has_tombstone else b""), deletions)
+        erasure.remains = remains and remains._replace(subscriptions=[])
 
-    async def _find_subscriptions(self, seconds: float = LISTING_SECONDS) -> bool:
-        """Returns False if the store has not listed them in time. The listing then continues."""
-        system, longest = self._cell.system, self._cell.spec.stop_seconds * LISTING_SHARE
-        if system.claims is None or not system.claims.holds(self._cell):
-            return True
-        if self._listing is None or self._listing.done():
-            self._listing = system.create_task(self._list_subscriptions(longest), "list subscriptions")
-        await wait_until_done(system.clock, min(seconds, longest), [self._listing])
-        return self._ended_subscriptions is not None
-
-    async def _list_subscriptions(self, seconds: float) -> None:
-        from actors.patterns.topic_records import collect_deletions  # needed only with a shared store
-
-        self._ended_subscriptions = await collect_deletions(self._journal, self._cell.system.clock, self._key, seconds)
-
-    async def end_subscriptions(self) -> None:
-        """After ``stop``, delete the subscriptions that were not found before the erasure was saved."""
+    async def finish_erasure(self) -> None:
+        """After ``stop``, delete what was not deleted together with the state."""
         if not self._erased:
             return
+        erasure = self._require_erasure()
         if self._had_children:
-            if self._listing is not None:
-                self._listing.cancel()
-            self._listing = self._ended_subscriptions = None
-        if self._ended_subscriptions is None and not await self._find_subscriptions(math.inf):
+            erasure.forget_remains()
+        await erasure.find_remains(math.inf)
+        with suppress(StoreFailed):
+            if erasure.remains is not None:
+                await self._delete_remains(erasure)
+                return
+        if not self._has_tombstone:  # Otherwise the key is started for another attempt.
             log.warning("the store does not answer, so an erased actor may stay subscribed", actor=self._key)
-        if self._ended_subscriptions:
+
+    async def _complete_interrupted_erasure(self) -> None:
+        erasure, self._erasure = self._require_erasure(), None
+        await erasure.list_remains()
+        marks = [key for key in await self._journal.list_below(PREFIX) if parse_mark_key(key) == self._key]
+        self._journal.due_marks[self._key] = marks
+        await erasure.delete_remains()
+        self._write_change(Change(self._key, b""))
+        cell = self._cell  # The messages of a key in a worker process wait in the parent.
+        self.is_erasing = not len(cell.box) and cell.path not in cell.system.placed_keys
+
+    async def _delete_remains(self, erasure: Erasure) -> None:
+        await erasure.delete_remains()
+        if self._has_tombstone:
+            self._has_tombstone = False
             self._write_change(Change(self._key, b""))
 
     def begin_stop(self, exit_: Exit) -> None:
@@ -264,7 +293,7 @@ class StateSaver:
                 return self._defer_reply(result, delivery, frame)
             self._finish_delivery(delivery, frame)
             if self._erase_pending:
-                await self._find_subscriptions()
+                await self._require_erasure().find_remains(LISTING_SECONDS)
             return await self._save_and_reply(frame, result)
         except (Refused, MailboxFull):
             raise
@@ -326,6 +355,8 @@ class StateSaver:
             if isinstance(later.reply, Coroutine):
                 later.reply.close()
             raise
+        if frame is not None and isinstance(later.reply, Coroutine):
+            self.deferred_frames[later.reply] = frame
         return Later(self._reply_later(later.reply, delivery, frame), later.name, while_asked=later.while_asked)
 
     async def _reply_later(self, reply: Awaitable[Any], delivery: Delivery | None, frame: Frame | None) -> Any:
@@ -349,9 +380,13 @@ class StateSaver:
         except asyncio.CancelledError as error:
             # As in a handler, a cancellation discards changes only if the instance ends, not if the asker leaves.
             # An erasure is kept, because ``erase`` itself ends the instance and thereby cancels the reply.
-            if self._cell.state is not State.RUNNING and not self._erase_pending and self._state.has_unsaved_changes():
+            if self._cell.state is State.RUNNING:
+                self._save_or_crash()
+            elif not self._erase_pending and self._state.has_unsaved_changes():
                 self._discard_changes(error)
             raise
+        finally:
+            self.deferred_frames.pop(reply, None)
         return result
 
     def reply_when_stored(self, frame: Frame, status: int, body: bytes) -> None:

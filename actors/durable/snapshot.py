@@ -20,6 +20,8 @@ EncodedFields = dict[str, bytes]
 NOTES = f"{KEY}//notes"
 REMINDERS = "//reminders"
 """In a snapshot, the map of all reminders. As an event, the map of changed reminders, with nil for a deleted one."""
+TOMBSTONE = msgspec.msgpack.encode({f"{KEY}//erased": True})
+"""The state of an erased key whose descendants are not deleted yet. Earlier releases read it as having no fields."""
 
 
 class Event(msgspec.Struct, array_like=True):

@@ -25,19 +25,15 @@ _RANDOM_PART = re.compile(
 
 def warn_about_unstable_key(cell: Cell, *, is_queue: bool = False) -> None:
     """Warn if the next run of the program will probably store the state of ``cell`` under another key."""
-    system = cell.system
-    if system.state_keys:  # In a worker process, the parent's names decide.
+    if cell.system.state_keys:  # In a worker process, the parent's names decide.
         return
-    if belongs_to_one_system(cell) and _looks_random(system.name):
-        cause = f"it belongs to the system {system.name!r}, whose name looks random: {REMEDY}"
-        _warn(cell, cause)
     ancestor = cell
     while ancestor.parent is not None:
         if isinstance(ancestor.parent.spec.factory, Keyed):
             pass  # The application chooses its keys, and due work starts them.
         elif has_generated_name(ancestor):
             _warn(cell, f"the number in {ancestor.path!r} depends on the order of spawning: give that actor a name")
-        elif is_queue and _looks_random(ancestor.name):
+        elif is_queue and looks_random(ancestor.name):
             _warn(cell, f"the name {ancestor.name!r} looks random: use the same name in each run")
         ancestor = ancestor.parent
 
@@ -64,7 +60,7 @@ def record_left_jobs(cell: Cell, journal: Journal) -> None:
     journal.write(Change(f"{LEFT_PREFIX}{cell.path}//{cell.system.name}", b"\xc3"))
 
 
-def _looks_random(name: str) -> bool:
+def looks_random(name: str) -> bool:
     has_process_id = os.getpid() > 99 and str(os.getpid()) in re.findall(r"\d+", name)  # Replicas have small numbers.
     return has_process_id or bool(_RANDOM_PART.search(name.lower()))
 

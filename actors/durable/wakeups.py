@@ -139,7 +139,7 @@ class MarkScanner:
             marks = [mark for prefix in prefixes for mark in await self._journal.scan(prefix)]
         schedule, due_marks = Schedule(), dict[str, list[str]]()
         for mark_key, value in reversed(marks):  # The earliest mark of an actor is set last.
-            key = mark_key[len(PREFIX) + BUCKET_DIGITS + 1 :]
+            key = parse_mark_key(mark_key)
             try:
                 wakeup = _decode_wakeup(value)
             except msgspec.DecodeError as error:  # The key's actor knows the due time.
@@ -204,6 +204,11 @@ async def wake_marked_keys(keyed: Cell, journal: Journal, wake: Callable[[str], 
 
 def format_mark_key(due: float, state_key: str) -> str:
     return f"{PREFIX}{_format_bucket(due)}/{state_key}"
+
+
+def parse_mark_key(mark_key: str) -> str:
+    """The state key in the result of ``format_mark_key``."""
+    return mark_key[len(PREFIX) + BUCKET_DIGITS + 1 :]
 
 
 def build_call(node: str, keyed_path: str) -> Change:

@@ -33,8 +33,10 @@ class DeclaredClasses:
         """Whether ``unions`` may be needed."""
         self.needs_supplement = any(cls in (datetime, time) or is_pydantic_model(cls) for cls in classes)
         """Whether msgspec alone may lose a part of a value that fits the annotation."""
-        records = [cls for cls in classes if cls is not annotation and is_record(cls)]
-        self.has_subclassed_record = any(sub not in classes for cls in records for sub in iter_subclasses(cls))
+        is_message = type(annotation).__name__ == "MessageMeta"  # A message is decoded as its own class.
+        records = [cls for cls in classes if is_record(cls) and not (is_message and cls is annotation)]
+        self.has_subclassed_record = any(map(type.__subclasses__, records))
+        """Whether a value may have an instance of a subclass where the annotation has only its base class."""
         defaults = [field for cls in classes if dataclasses.is_dataclass(cls) for field in _list_defaults(cls)]
         self.has_class_defaults = bool(defaults)
         """Whether a decoded dataclass may read a default from its class."""

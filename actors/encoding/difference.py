@@ -9,7 +9,7 @@ from itertools import islice
 from numbers import Number
 from typing import Any, NamedTuple
 
-from actors.encoding.custom_types import SCALAR_TYPES, Address, is_pydantic_model, list_record_fields
+from actors.encoding.custom_types import SCALAR_TYPES, Address, is_pydantic_model, is_record, list_record_fields
 from actors.encoding.declared import describe_redefinition
 from actors.log import warn_once
 
@@ -88,6 +88,22 @@ class Comparison:
             return self._encode(value) == self._encode(decoded)
         except TypeError:
             return False
+
+
+def find_lost_subclass(value: Any, decoded: Any) -> Difference | None:
+    """Describe a dataclass or struct in ``value`` whose copy in ``decoded`` has only its base class."""
+    pairs = [("", value, decoded)]
+    for path, original, copy in pairs:
+        cls = type(copy)
+        if type(original) is not cls and isinstance(original, cls) and is_record(cls):
+            remedy = "name the subclass in the annotation, as in a union of tagged structs or of dataclasses"
+            return Difference(path, f"{_describe_type_change(original, copy)}: {remedy}")
+        if isinstance(original, set | frozenset) and isinstance(copy, set | frozenset):
+            items, copies = ({type(item): item for item in group} for group in (original, copy))
+            pairs += [(f"{path}[]", items[lost], other) for lost in items.keys() - copies for other in copies.values()]
+        members = _pair_members(original, copy) or ()
+        pairs += [(path + step, item, other) for step, item, other in members if type(item) not in SCALAR_TYPES]
+    return None
 
 
 def find_type_change(value: Any, decoded: Any) -> Difference | None:

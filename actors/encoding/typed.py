@@ -28,8 +28,9 @@ from actors.encoding.custom_types import (
     is_pydantic_model,
 )
 from actors.encoding.declared import DeclaredClasses
-from actors.encoding.difference import Comparison, warn_about_change
+from actors.encoding.difference import Comparison, find_lost_subclass, warn_about_change
 from actors.encoding.exact import ExactReader, ExactWriter, Inexact, ModelData
+from actors.errors import Unpackable
 from actors.log import warn_once
 
 if TYPE_CHECKING:
@@ -181,26 +182,28 @@ class TypedCodec:
     @property
     def is_checked(self) -> bool:
         """Whether ``check_sample`` still looks at values."""
-        return self._facts.unchecked_bytes > 0
+        return self._facts.unchecked_bytes > 0 or self.declared.has_subclassed_record
 
     def check_sample(self, value: Any, body: bytes) -> None:
-        """Check one of the first values. All are checked if a field's class has subclasses, which would be lost."""
-        if not self.declared.has_subclassed_record:
-            self._facts.unchecked_bytes -= max(MIN_CHECKED_BYTES, len(body))
-        is_changed = len(body) <= CHECKED_BYTES and not self.check(value, *placement.split_any(body))
-        if is_changed and self.declared.has_subclassed_record:
-            self._facts.unchecked_bytes -= MIN_CHECKED_BYTES
+        """Check one of the first values, or any value that may hold a subclass of a field's class."""
+        is_sample = self._facts.unchecked_bytes > 0 and len(body) <= CHECKED_BYTES
+        self._facts.unchecked_bytes -= max(MIN_CHECKED_BYTES, len(body))
+        if is_sample or self.declared.has_subclassed_record:
+            self.check(value, *placement.split_any(body), only_subclasses=not is_sample)
 
-    def check(self, value: Any, plain: bytes, supplement: bytes) -> bool:
-        """Warn and return False if ``value`` would be decoded as another value."""
+    def check(self, value: Any, plain: bytes, supplement: bytes, *, only_subclasses: bool = False) -> None:
+        """Warn if ``value`` would be decoded as another value. Raises ``Unpackable`` if a subclass would be lost."""
         try:
             decoded = self.decode_parts(plain, supplement)
-            difference = Comparison(self._formats.encode, for_warning=True).find_difference(value, decoded)
+            lost = find_lost_subclass(value, decoded)
+            comparison = Comparison(self._formats.encode, for_warning=True)
+            difference = None if only_subclasses else comparison.find_difference(value, decoded)
         except Exception:  # The receiver reports a value that it cannot decode.
-            return True
+            return
+        if lost is not None:
+            raise Unpackable(self.subject, lost.path.removeprefix("."), lost.cause)
         if difference is not None:
             warn_about_change(self.subject + difference.path, difference.cause)
-        return difference is None
 
     # Decoding
 

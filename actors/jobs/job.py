@@ -36,10 +36,16 @@ class JobRules(msgspec.Struct, frozen=True):
     keep_seconds: float = 3600.0
     """A submitted job and its result are deleted this many seconds after the job has ended."""
     capacity: int = 100_000
-    """Beyond this many jobs, finished ones included, new ones are refused ("full")."""
+    """Beyond this many jobs, new ones are refused ("full"). Finished jobs count too, except stored failures."""
+    keep_failed_seconds: float = 30 * 86_400.0
+    """A stored job that has failed stays this long, or for ``keep_seconds`` if that is longer."""
+    failed_capacity: int = 100_000
+    """Beyond this many stored failures, the oldest is deleted with a warning."""
 
     def __post_init__(self) -> None:
-        if self.attempts < 1 or self.capacity < 1 or (self.per_second is not None and self.per_second <= 0):
+        if min(self.attempts, self.capacity, self.failed_capacity) < 1 or (
+            self.per_second is not None and self.per_second <= 0
+        ):
             raise ValueError(f"expected positive limits, found {self}")
 
 

@@ -127,8 +127,7 @@ class Jobs(Pool):
     # Accepting jobs
 
     def _handle_submit(self, message: Submit) -> Any:
-        job = self._table.jobs.get(message.id)
-        if job is None:
+        if not self._table.is_submitted(message.id):
             if find_type(message.type) is None:
                 raise Refused("unknown type", f"{self.context.path} does not know the type {message.type}")
             due = self.context.clock.time() + message.delay_seconds if message.delay_seconds > 0 else 0.0
@@ -137,7 +136,7 @@ class Jobs(Pool):
             self._table.write(job)
             self._backlog.add(job.record)
             self._start_ready_jobs()
-        return self._table.reply_when_stored(job, None)
+        return self._table.reply_when_stored(self._table.jobs[message.id], None)
 
     def _accept_direct_job(self, message: Any) -> None:
         """Accept a message whose asker waits. It is not stored, as nobody would get its result after a restart."""
@@ -319,7 +318,6 @@ class Jobs(Pool):
         if record.state not in (JobState.FAILED, JobState.CANCELLED):
             return self._table.reply_when_stored(job, False)
         # A new record keeps a cancelled attempt that is still ending from affecting the job.
-        del self._table.jobs[record.id]
         job = self._table.add(JobRecord(record.id, 0, record.type, record.body, record.priority, exact=record.exact))
         job.killed_run = killed_run
         self._table.write(job)

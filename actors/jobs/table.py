@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import heapq
+import math
+from collections import OrderedDict
 from typing import Any, TypeVar
 
 from actors._core.lifecycle import wait_until_done
@@ -15,6 +17,7 @@ from actors.jobs.job import JobRecord, JobRules, JobState, JobStatus, ListJobs
 from actors.jobs.store import JobStore
 from actors.message import Tell
 from actors.patterns.pool import MIN_SECONDS
+from actors.timer import Alarm
 
 T = TypeVar("T")
 
@@ -36,7 +39,9 @@ class JobTable:
         self.store: JobStore | None = None
         self.last_number = 0
         self._ended: list[tuple[float, str]] = []  # a heap of (time, job ID) of submitted jobs that have ended
-        self._forget_scheduled = False
+        self._failed: OrderedDict[str, float] = OrderedDict()  # the time of each stored failure, the oldest first
+        self._forget_alarm: Alarm | None = None
+        self._forget_time = math.inf
 
     async def load(self) -> list[ActiveJob]:
         """Restore the stored jobs, and return those that are unfinished."""
@@ -46,18 +51,28 @@ class JobTable:
         for record in await self.store.load():
             self.jobs[record.id] = ActiveJob(record)
             self.last_number = record.number
+        for record in sorted((job.record for job in self.jobs.values()), key=lambda record: record.ended):
             if record.state.ended:
-                heapq.heappush(self._ended, (record.ended, record.id))
+                self._add_ended(record)
         self.delete_expired()
         return [job for job in self.jobs.values() if not job.record.state.ended]
 
     def add(self, record: JobRecord, message: Any = None) -> ActiveJob:
-        if len(self.jobs) >= self._rules.capacity:
-            raise Refused("full", f"{self._context.path} has {len(self.jobs)} jobs, the limit of JobRules.capacity")
+        """Add a job, in place of an ended job with the same ID. Raises ``Refused``."""
+        count = len(self.jobs) - len(self._failed) - (record.id in self.jobs and record.id not in self._failed)
+        if count >= self._rules.capacity:
+            raise Refused("full", f"{self._context.path} has {count} jobs, the limit of JobRules.capacity")
+        self.jobs.pop(record.id, None)
+        self._failed.pop(record.id, None)
         self.last_number += 1
         record.number = self.last_number
         job = self.jobs[record.id] = ActiveJob(record, message)
         return job
+
+    def is_submitted(self, id: str) -> bool:
+        """Whether a submission with this ID is a repeat. A stored failure stays for longer than its ID is taken."""
+        is_old_failure = self._failed.get(id, math.inf) + self._rules.keep_seconds <= self._context.clock.time()
+        return id in self.jobs and not is_old_failure
 
     def require(self, id: str) -> ActiveJob:
         job = self.jobs.get(id)
@@ -100,27 +115,59 @@ class JobTable:
         return self.reply_when_stored(job, True)
 
     def schedule_expiry(self, record: JobRecord) -> None:
-        heapq.heappush(self._ended, (record.ended, record.id))
-        if not self._forget_scheduled:
-            self.delete_expired()
+        self._add_ended(record)
+        self._delete_and_schedule()
+
+    def _add_ended(self, record: JobRecord) -> None:
+        if record.state is JobState.FAILED and self.store is not None:
+            self._failed[record.id] = record.ended
+        else:
+            heapq.heappush(self._ended, (record.ended, record.id))
 
     def delete_expired(self) -> None:
-        """Delete the jobs whose results were kept for long enough, and return when the next is due."""
-        self._forget_scheduled = False
+        """Delete the jobs that were kept for long enough, and set the alarm for the next."""
+        self._forget_time = math.inf
+        self._delete_and_schedule()
+
+    def _delete_and_schedule(self) -> None:
+        now = self._context.clock.time()
+        due = min(self._delete_old_results(now), self._delete_old_failures(now))
+        if due < self._forget_time:
+            if self._forget_alarm is not None:
+                self._forget_alarm.cancel()
+            self._forget_time = due
+            self._forget_alarm = self._context.signal_after(max(MIN_SECONDS, due - now), Forget())
+        if self._forget_alarm is not None:  # An idle key deletes its expired failures at its next start.
+            self._forget_alarm._counts_as_work = bool(self._ended)
+
+    def _delete_old_results(self, now: float) -> float:
+        """Returns when the next result expires."""
         while self._ended:
             ended_at, id = self._ended[0]
-            remaining = ended_at + self._rules.keep_seconds - self._context.clock.time()
-            if remaining > 0:
-                self._forget_scheduled = True
-                self._context.signal_after(max(MIN_SECONDS, remaining), Forget())
-                return
+            if (due := ended_at + self._rules.keep_seconds) > now:
+                return due
             heapq.heappop(self._ended)
             job = self.jobs.get(id)
-            if job is not None and job.record.ended == ended_at:  # Otherwise the job was retried or discarded.
+            if job is not None and job.record.ended == ended_at and id not in self._failed:  # or else it was retried
                 self._delete(id)
+        return math.inf
+
+    def _delete_old_failures(self, now: float) -> float:
+        """Returns when the next failure expires."""
+        while self._failed:
+            id, ended_at = next(iter(self._failed.items()))
+            if (due := ended_at + max(self._rules.keep_seconds, self._rules.keep_failed_seconds)) > now:
+                if len(self._failed) <= self._rules.failed_capacity:
+                    return due
+                self._context.log.warning(
+                    "the oldest failed job is deleted", job=id, setting="JobRules.failed_capacity"
+                )
+            self._delete(id)
+        return math.inf
 
     def _delete(self, id: str) -> None:
         del self.jobs[id]
+        self._failed.pop(id, None)
         if self.store is not None:
             self.store.delete(id)
 

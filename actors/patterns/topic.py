@@ -16,16 +16,17 @@ import msgspec
 
 from actors._core.call import PLAIN
 from actors._core.cell import State
+from actors._core.keyed import KeyedRestartManager
 from actors.actor import Actor
 from actors.encoding.report import Report
-from actors.errors import ActorError, Refused
+from actors.errors import ActorError, Refused, StoreFailed
 from actors.exit import IDLE, MISSING, MOVED, SYSTEM_STOPS
 from actors.mailbox import Overflow, Policy
 from actors.message import Ask, Message, Tell, Turn
 from actors.patterns.stream import CAPACITY, CREDIT, HANDLING_SECONDS, Stream
 from actors.ref import Down, Ref
 from actors.remoting.errors import DISCONNECTED
-from actors.supervision import Keyed, omit_key
+from actors.supervision import omit_key
 
 if TYPE_CHECKING:
     from actors.patterns.topic_store import TopicStore
@@ -101,6 +102,7 @@ class Topic(Actor):
         # These names are mangled, because applications have subclasses with attributes of their own.
         self.__is_restored = False
         self.__store: TopicStore | None = None
+        self.__had_state: dict[Ref[Any], asyncio.Task[bool | None]] = {}  # of idle keys, when they became idle
         self.__awaited_nodes: set[str] = set()
         self.__backlogs: dict[str, deque[Message]] = {}  # by the path of each shared key that no known system can run
 
@@ -151,9 +153,9 @@ class Topic(Actor):
             elif self.context.system.running and ref.path not in self.__backlogs:
                 self._resume_subscription(store, ref, None, may_be_erased=True)
         elif ref in self._streams and (down.message == IDLE or down.reason == MOVED):
-            self._idle_keys[ref] = None
+            self._add_idle_key(ref)
         else:
-            self._streams.pop(ref, None)
+            self._close_stream(ref)
             if store is not None:
                 store.delete(ref)
 
@@ -175,19 +177,54 @@ class Topic(Actor):
         except ValueError as error:
             raise Refused("invalid", str(error)) from error
         if defer_watch or self._is_inactive_key(ref):
-            self._idle_keys[ref] = None
+            self._add_idle_key(ref)
         else:
             self._idle_keys.pop(ref, None)
             self.context.watch(ref)
 
-    def _is_inactive_key(self, ref: Ref[Any]) -> bool:
-        """Whether ``ref`` is a key on this node whose actor only a message would start."""
+    def _add_idle_key(self, ref: Ref[Any]) -> None:
+        """Another message may start the key before the next publication does, and may erase the key."""
+        self._idle_keys[ref] = None
+        if self.__store is not None:  # An erasure deletes the ticket of a stored subscription.
+            return
+        if (manager := self._find_key_manager(ref)) is not None:
+            manager.watch_next_instance(ref.path.rpartition("/")[2], self.context._cell)
+        if self.context.system.claims is not None:  # The next instance may run on another system.
+            self.__had_state[ref] = self.context.task(self._has_state(ref), "look for the state of a subscriber")
+
+    async def _has_state(self, ref: Ref[Any]) -> bool | None:
+        from actors.durable.snapshot import TOMBSTONE  # needed only with a shared store
+
+        assert self.context.system.journal is not None
+        with contextlib.suppress(StoreFailed):
+            return (await self.context.system.journal.load(ref.path)).state not in (None, TOMBSTONE)
+        return None
+
+    def _find_key_manager(self, ref: Ref[Any]) -> KeyedRestartManager | None:
+        """None unless ``ref`` is a key on this node."""
         system = self.context.system
         parent = system.cell_of(system.ref(ref.path.rpartition("/")[0], ref.node))
-        if parent is None or not isinstance(parent.spec.factory, Keyed):
-            return False
-        cell = system.cell_of(ref)
-        return cell is None or cell.state not in (State.STARTING, State.RUNNING)
+        manager = parent and parent.restart_manager
+        return manager if isinstance(manager, KeyedRestartManager) else None
+
+    def _is_inactive_key(self, ref: Ref[Any]) -> bool:
+        """Whether ``ref`` is a key on this node whose actor only a message would start."""
+        cell = self.context.system.cell_of(ref)
+        is_active = cell is not None and cell.state in (State.STARTING, State.RUNNING)
+        return not is_active and self._find_key_manager(ref) is not None
+
+    def _wake_idle_key(self, ref: Ref[Any]) -> None:
+        async def wake_unless_erased(had_state: asyncio.Task[bool | None]) -> None:
+            if await had_state and await self._has_state(ref) is False:
+                self._close_stream(ref)
+            else:
+                self.context.task(self._wake_and_watch(ref), "wake a subscriber")
+
+        if ref in self.__had_state and ref in self._streams:
+            check = self.context.task(wake_unless_erased(self.__had_state.pop(ref)), "look for an erased subscriber")
+            self._streams[ref]._hold_until(check)
+        else:
+            self.context.task(self._wake_and_watch(ref), "wake a subscriber")
 
     async def _wake_and_watch(self, ref: Ref[Any]) -> None:
         with contextlib.suppress(ActorError):  # The watch reports a subscriber that did not start.
@@ -205,6 +242,9 @@ class Topic(Actor):
     def _close_stream(self, subscriber: Ref[Any]) -> bool:
         self.context.unwatch(subscriber)
         self._idle_keys.pop(subscriber, None)
+        self.__had_state.pop(subscriber, None)
+        if (manager := self._find_key_manager(subscriber)) is not None:
+            manager.unwatch_next_instance(subscriber.path.rpartition("/")[2], self.context._cell)
         stream = self._streams.pop(subscriber, None)
         if stream is not None:
             stream.close()
@@ -217,7 +257,7 @@ class Topic(Actor):
             for backlog in self.__backlogs.values():
                 backlog.append(message)
         while self._idle_keys:
-            self.context.task(self._wake_and_watch(self._idle_keys.popitem()[0]), "wake a subscriber")
+            self._wake_idle_key(self._idle_keys.popitem()[0])
         slow = [(ref, stream) for ref, stream in self._streams.items() if not stream.offer(message)]
         for ref, stream in slow:
             if stream.ended is not None:
@@ -317,14 +357,10 @@ class Topic(Actor):
 
     def _wake_shared_keys(self, store: TopicStore) -> None:
         """Start the idle keys, except those that were erased while nobody watched them."""
-
-        def wake(ref: Ref[Any]) -> None:
-            self.context.task(self._wake_and_watch(ref), "wake a subscriber")
-
         if refs := [ref for ref in self._idle_keys if store.find_key(ref.path) == ref]:
             for ref in refs:
                 del self._idle_keys[ref]
-            self._check_in_background(store, refs, wake)
+            self._check_in_background(store, refs, self._wake_idle_key)
 
     def _check_in_background(self, store: TopicStore, refs: list[Ref[Any]], then: Callable[[Ref[Any]], None]) -> None:
         """Call ``then`` for each key that was not erased. Only the streams of ``refs`` wait for the store."""

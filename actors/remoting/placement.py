@@ -33,7 +33,7 @@ from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge
 from actors.remoting.factories import NotImportable, find_factory, import_name
 from actors.remoting.wire import ASK_HEAD
-from actors.supervision import Restart, should_restart_after
+from actors.supervision import Keyed, Restart, should_restart_after
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
@@ -73,6 +73,8 @@ class Place(Ask[Ref[Any]], wire_name="actors.remoting.placement.Place"):
     """For the worker of a pool that understands ``Admission``, the pool's path."""
     jobs_per_process: int | msgspec.UnsetType = msgspec.UNSET
     """For such a worker, the setting of its pool."""
+    is_key: bool = False
+    """Whether the owner belongs to a ``Keyed`` and has a stored state."""
 
 
 class Ready(Ask[None], wire_name="actors.remoting.placement.Ready"):
@@ -135,6 +137,8 @@ class Placed(Actor):
             getattr(pool, "_pool_job_seconds", None),
             cell.path.rpartition("/")[0] if getattr(pool, "_pool_worker_factory", None) is spec.factory else "",
         )
+        if place.state and cell.parent is not None and isinstance(cell.parent.spec.factory, Keyed):
+            place = msgspec.structs.replace(place, is_key=True)
         if (jobs := getattr(cell.parent and cell.parent.actor, "_pool_jobs_per_process", None)) is not None:
             if pool is None:
                 raise Refused("not placed", f"jobs_per_process needs {self._node!r} to be a process of this system")
@@ -175,6 +179,8 @@ class Placed(Actor):
         return self.context.forward(self._actor)
 
     async def stop(self, exit: Exit) -> None:
+        if self._placement is not None and exit.reason == NORMAL and self.context.system.journal is not None:
+            self._actor = self._placement[1]  # It may have ended by itself, but its ``stop`` still needs the store.
         try:
             await self._remove_actor()
         finally:
@@ -421,6 +427,8 @@ class Spawner(Actor):
         owner = message.owner
         name = _name_placed_actor(owner)
         self.context.system.state_keys[f"{self.context.path}/{name}"] = message.state
+        if message.is_key:
+            self.context.system.placed_keys.add(f"{self.context.path}/{name}")
         if self._jobs is not None:
             self._jobs.pools[f"{self.context.path}/{name}"] = message.pool
             if message.jobs_per_process is not msgspec.UNSET:
@@ -453,6 +461,7 @@ class Spawner(Actor):
         if ref is not None:
             await self.context.stop_child(ref)
             self.context.system.state_keys.pop(ref.path, None)
+            self.context.system.placed_keys.discard(ref.path)
             del self._owners[ref.path]
             if self._jobs is not None:
                 self._jobs.pools.pop(ref.path, None)

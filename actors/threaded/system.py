@@ -13,6 +13,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, Unpack, overload
 
 from actors._core.lifecycle import has_unfinished_stop_hook
+from actors._core.shutdown import DURABLE_DRAIN_SECONDS
 from actors.codec import Address
 from actors.errors import ActorError
 from actors.log import log
@@ -159,7 +160,8 @@ class BlockingSystem:
         system = self.system
         has_stopped = False
         try:  # The actors and the store each get ``stop_seconds``.
-            has_stopped = self._thread.stop(system._drain_seconds + 2 * system._stop_seconds + EXIT_MARGIN_SECONDS)
+            drain_seconds = DURABLE_DRAIN_SECONDS if system._drain_seconds is None else system._drain_seconds
+            has_stopped = self._thread.stop(drain_seconds + 2 * system._stop_seconds + EXIT_MARGIN_SECONDS)
         except ActorError as error:
             has_stopped = True
             log.error("the system had failed", system=system.name, error=str(error))

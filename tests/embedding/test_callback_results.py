@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 from structlog.testing import capture_logs
 
+from actors import StartFailed
 from orchestrator import Apply, Behaviour, Cluster, Controller, Delete, Emit, RequeueAfter, RequeueAt, Rule, SetStatus
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.controllers.framework.actions import list_actions
@@ -99,7 +100,7 @@ async def test_the_finalizer_stays_and_an_invalid_cleanup_performs_nothing(make_
     assert ("Archiver.cleanup: expected" in capsys.readouterr().out) != is_valid
 
 
-async def test_the_earliest_requeue_counts_and_a_cleanup_without_a_finalizer_is_reported(capsys):
+async def test_the_earliest_requeue_counts():
     calls = []
 
     class Poller(Controller, kind="secrets"):
@@ -107,15 +108,24 @@ async def test_the_earliest_requeue_counts_and_a_cleanup_without_a_finalizer_is_
             calls.append(now)
             return REQUEUE, RequeueAfter(timedelta(hours=1))
 
-        def cleanup(self, obj, observed, now):
-            return None
-
     async with Cluster(nodes=0, clock="virtual") as cluster:
         await cluster.run(Poller)
         await cluster.apply(BACKUP.object)
         await cluster.advance(11)
     assert len(calls) == 3
-    assert "cleanup is never called without a finalizer" in capsys.readouterr().out
+
+
+async def test_a_controller_with_cleanup_and_no_finalizer_is_refused():
+    class Archiver(Controller, kind="secrets"):
+        def plan(self, obj, observed, now):
+            return None
+
+        def cleanup(self, obj, observed, now):
+            return None
+
+    async with Cluster(nodes=0, clock="virtual") as cluster:
+        with pytest.raises(StartFailed, match=r"Archiver\.cleanup is never called without a finalizer"):
+            await cluster.run(Archiver)
 
 
 @pytest.mark.parametrize("result", [None, REQUEUE])

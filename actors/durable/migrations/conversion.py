@@ -103,9 +103,6 @@ class Conversion:
             self.fields[name] = wrap(plain, supplement)
             if self.written.get(name) == plain:
                 self.written[name] = self.fields[name]
-            elif name in self.written and not defaults and self._is_misfit(name, self.fields[name]):
-                # The hidden default of another class must not keep the actor from starting.
-                self.fields[name] = self.written[name] = wrap(self.written[name], supplement)
 
     def _convert_event(self, number: int, migrate: Callable[..., Any], defaults: bool, event: Event) -> Iterator[Event]:
         plain, supplement = split_any(event.body)
@@ -119,14 +116,6 @@ class Conversion:
             written_plain, plain = map(self._codec.encode_value, (written, complete))
             body = wrap(plain, relocation.build_supplement("", complete, None))
             yield Event(name, body, b"" if written_plain == plain else written_plain)
-
-    def _is_misfit(self, name: str, body: bytes) -> bool:
-        try:
-            if name in self._types:
-                self._types[name].decode_stored(*unwrap(body))
-        except msgspec.MsgspecError:
-            return True
-        return False
 
     # The excluded and private values of models
 

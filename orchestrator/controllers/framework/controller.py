@@ -80,7 +80,10 @@ class Controller(Reconciler):
 
     async def start(self) -> None:
         if not self.finalizer and type(self).cleanup is not Controller.cleanup:
-            self.context.log.warning("cleanup is never called without a finalizer", controller=type(self).__name__)
+            raise TypeError(
+                f"{type(self).__name__}.cleanup is never called without a finalizer: "
+                'give the class an attribute such as finalizer = "example.com/cleanup"'
+            )
         await super().start()
         if self.__references is not None and self.__references.added_labels is None:
             raise TypeError(f"{type(self).__name__} has a Reference, so its watches must include super().watches()")

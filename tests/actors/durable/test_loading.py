@@ -166,7 +166,7 @@ async def test_old_events_have_no_snapshot_to_migrate():
     assert await show(create_store_of_events(3), failing) == {"coins": 3}
 
 
-async def test_hidden_defaults_that_the_migrated_class_rejects_are_dropped():
+async def test_a_hidden_default_that_the_migrated_class_rejects_needs_a_migration_that_gets_it():
     class Strict(msgspec.Struct, forbid_unknown_fields=True, tag="Added"):
         coins: int
 
@@ -184,7 +184,13 @@ async def test_hidden_defaults_that_the_migrated_class_rejects_are_dropped():
     await show(store, CoinEvents, 3)
     await show(store, define_version("last", Numbered))
     strict = define_version("first", Strict, **define_first(lambda _, old: {"first": old["last"]}))
-    assert await show(store, strict) == {"coins": 3, "first": {"type": "Added", "coins": 1}}
+    with pytest.raises(StartFailed, match="unknown field `id`"):
+        await show(store, strict)
+    first = define_first(lambda _, old: {"first": {"coins": old["last"]["coins"]}}, defaults=True)
+    assert await show(store, define_version("first", Strict, **first)) == {
+        "coins": 3,
+        "first": {"type": "Added", "coins": 1},
+    }
 
 
 async def test_a_migration_keeps_the_time_zone_of_a_renamed_field():

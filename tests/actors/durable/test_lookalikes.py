@@ -1,4 +1,4 @@
-"""A declaration that looks durable is stored as it is, or causes one warning."""
+"""A declaration that looks durable is stored as it is, or is refused."""
 
 import dataclasses
 from collections import Counter, defaultdict
@@ -22,18 +22,35 @@ class Mixin:
     mixed: Durable[int] = 0
 
 
-class Mistaken(Actor, Mixin):
-    optional: Durable[int] | None = None
-    quoted: "list[Durable[int]]"
-    shared: ClassVar[Durable[int]] = 0
-    assigned = Durable[int]
+class InUnion(Actor):
+    field: Durable[int] | None = None
 
+
+class InList(Actor):
+    field: "list[Durable[int]]"
+
+
+class InClassVariable(Actor):
+    field: ClassVar[Durable[int]] = 0
+
+
+class Assigned(Actor):
+    field = Durable[int]
+
+
+class InConstructor(Actor):
     def __init__(self):
-        self.constructed: Durable[int] = 0
         self.transient: int = 0
+        self.field: Durable[int] = 0
 
+
+class InMethod(Actor):
     async def start(self):
-        self.started: Kept[int] = 0
+        self.field: Kept[int] = 0
+
+
+class BehindActor(Actor, Mixin):
+    pass
 
 
 class Correct(Mixin, Actor):
@@ -48,13 +65,13 @@ def list_warned_fields(caplog):
     return sorted(record.fields["field"].partition(".")[2] for record in caplog.records)
 
 
-async def test_each_lookalike_is_named_once_and_its_actor_still_needs_no_store(caplog):
+@pytest.mark.parametrize("cls", [InUnion, InList, InClassVariable, Assigned, InConstructor, InMethod, BehindActor])
+async def test_a_class_with_a_lookalike_never_starts(cls):
     """SEMANTICS 22.1"""
-    unprepared = type("Mistaken", (Mistaken,), {})  # A class is examined once in a process.
-    for _ in range(2):
-        async with System() as system:
-            await system.spawn(unprepared)
-    assert list_warned_fields(caplog) == ["assigned", "constructed", "mixed", "optional", "quoted", "shared", "started"]
+    async with System(store=MemoryStore()) as system:
+        for _ in range(2):
+            with pytest.raises(StartFailed, match=rf"{cls.__name__}\.(field|mixed) looks durable but would not be"):
+                await system.spawn(cls, name="mistaken")
 
 
 async def test_stored_fields_cause_no_warning(caplog):

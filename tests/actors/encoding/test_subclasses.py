@@ -1,0 +1,65 @@
+"""A subclass of a dataclass or struct is refused where it would arrive as its base class."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import pytest
+
+from actors import Actor, Ask, Down, System, Tell, Unpackable
+
+
+@dataclass(frozen=True)
+class Payment:
+    amount: int
+
+
+@dataclass(frozen=True)
+class Refund(Payment):
+    reason: str = ""
+
+
+class Book(Tell):
+    note: Any = None
+    payments: Sequence[Payment] = ()
+    unique: frozenset[Payment] = frozenset()
+    either: Payment | Refund | None = None
+
+
+class Find(Ask[Payment]):
+    is_refund: bool
+
+
+class Ledger(Actor):
+    async def receive(self, message):
+        return Refund(1) if getattr(message, "is_refund", False) else Payment(1)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        Book(payments=[Refund(1)]),
+        Book(payments=[*[Payment(1)] * 10_000, Refund(1)]),
+        Book(note=("a tuple changes first",), payments=[Refund(1)]),
+        Book(unique=frozenset([Payment(1), Refund(2)])),
+    ],
+    ids=["small", "large", "after another change", "set"],
+)
+async def test_every_message_with_a_lost_subclass_is_refused(message):
+    """SEMANTICS 1.14"""
+    async with System() as system:
+        ledger = await system.spawn(Ledger)
+        for _ in range(200):
+            await ledger.tell(Book(payments=[Payment(1)], either=Refund(1)))
+        for _ in range(2):
+            with pytest.raises(Unpackable, match="Refund would be read back as Payment: name the subclass"):
+                await ledger.tell(message)
+
+
+async def test_a_reply_with_a_lost_subclass_is_refused():
+    async with System() as system:
+        ledger = await system.spawn(Ledger)
+        for _ in range(200):
+            await ledger.ask(Find(False))
+        with pytest.raises(Down, match="Refund would be read back as Payment"):
+            await ledger.ask(Find(True))
