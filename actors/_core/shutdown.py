@@ -107,7 +107,8 @@ class Shutdown:
     async def _wait_for_durable_actors(self) -> bool:
         from actors.durable.accepted import AcceptedMessages  # needed only with a store
 
-        return await AcceptedMessages(self._system).wait_until_handled(DURABLE_DRAIN_SECONDS)
+        accepted = AcceptedMessages(self._system, has_peers=bool(self._remoting.peers))
+        return await accepted.wait_until_handled(DURABLE_DRAIN_SECONDS)
 
     async def _wait_for_work(self, seconds: float) -> bool:
         """Returns False on timeout."""

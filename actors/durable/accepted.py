@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Iterator
 from typing import Any
 
-from actors._core.call import TickCall
+from actors._core.call import TickCall, read_call
 from actors._core.cell import Cell, State
 from actors._core.drain import POLL_SECONDS, drain
 from actors._core.keyed import KeyedRestartManager
@@ -19,10 +19,14 @@ from actors.remoting.placement import Placed
 
 
 class AcceptedMessages:
-    """The messages that the durable actors of ``system`` have now, and those that these actors send each other."""
+    """The messages that the durable actors of ``system`` have now, and those that these actors send each other.
 
-    def __init__(self, system: Runtime) -> None:
+    With ``has_peers``, the asks for shared keys do not count, because they move to the next holder.
+    """
+
+    def __init__(self, system: Runtime, *, has_peers: bool) -> None:
         self._system = system
+        self._claims = system.claims if has_peers else None
         self._durable_classes: dict[type, bool] = {}
         self._frames = {id(frame): frame for cell in self._list_durable_cells() for frame in _iter_frames(cell)}
 
@@ -67,7 +71,10 @@ class AcceptedMessages:
         return self._durable_classes[cls]
 
     def _is_busy(self, cell: Cell) -> bool:
-        return cell.state is not State.DEAD and any(map(self._is_awaited, _iter_frames(cell)))
+        frames = _iter_frames(cell)
+        if self._claims is not None and self._claims.holds(cell):
+            frames = (frame for frame in frames if not read_call(frame[1])[0])
+        return cell.state is not State.DEAD and any(map(self._is_awaited, frames))
 
     def _is_awaited(self, frame: Frame) -> bool:
         system = self._system

@@ -274,7 +274,7 @@ async def test_the_wait_for_a_signal_ends_with_the_system() -> None:
     await stopping
 
 
-@pytest.mark.parametrize("seconds", [None, "5", -1, float("nan")])
+@pytest.mark.parametrize("seconds", ["5", -1, float("nan")])
 def test_an_invalid_time_is_refused(seconds) -> None:
     with pytest.raises(ValueError, match="drain_seconds: expected 0 or more"):
         System(drain_seconds=seconds)

@@ -78,7 +78,7 @@ def edit(convert, number=1, defaults=True):
 @pytest.mark.parametrize("defaults", [True, False])
 @pytest.mark.parametrize("convert", [rename, lambda user: rename(copy.deepcopy(user))], ids=["in place", "copied"])
 async def test_a_renamed_field_changes_no_other_value(cls, defaults, convert):
-    """SEMANTICS 22.15"""
+    """SEMANTICS 22.15, 22.16"""
     store = MemoryStore()
     await load(store, Old, create())
     for _ in range(2):

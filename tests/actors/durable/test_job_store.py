@@ -66,7 +66,9 @@ async def test_failed_jobs_are_listed_retried_and_discarded() -> None:
         queue = await spawn_queue(system)
         assert [job.id for job in await list_jobs(queue)] == ["a", "c", "d"]
         await asyncio.sleep(3570.0)  # The retried job is kept for an hour after its second end.
-        assert [job.id for job in await list_jobs(queue)] == ["a", "d"]
+        assert [job.id for job in await list_jobs(queue)] == ["a", "c", "d"]
+        await asyncio.sleep(60.0)
+        assert [job.id for job in await list_jobs(queue)] == ["c", "d"]
 
 
 async def test_a_delayed_job_lets_its_key_stop_and_starts_it_on_time() -> None:

@@ -119,7 +119,7 @@ async def test_reading_a_new_numbered_actor_stores_nothing():
     ],
 )
 async def test_a_class_that_cannot_convert_the_state_does_not_start_and_changes_nothing(writer, reader, cause):
-    """SEMANTICS 22.23"""
+    """SEMANTICS 22.18, 22.23"""
     store = MemoryStore()
     await show(store, writer, 10)
     before = await store.load(["ann"])

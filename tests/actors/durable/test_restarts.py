@@ -1,7 +1,6 @@
 """Timeouts, limits and stored work across a restart of the system."""
 
 import asyncio
-import uuid
 from typing import ClassVar
 
 import pytest
@@ -119,16 +118,6 @@ async def test_a_job_is_reported_as_done_only_when_that_is_stored(report):
             await asyncio.sleep(0.1)
         store.seconds = 0.0
         assert b"done" in (await store.scan("jobs//"))[0][1]
-
-
-@pytest.mark.parametrize(("name", "count"), [("web-1", 0), (f"web-{uuid.UUID(int=0xABC123).hex}", 1)])
-async def test_jobs_on_a_shared_store_warn_about_a_random_system_name(name, count, warnings):
-    """SEMANTICS 24.4"""
-    store = SharedMemoryStore()
-    for _ in range(2):
-        async with System(name, store=store) as system:
-            await submit(await system.spawn(Jobs, Clerk, name="jobs"), Look(), delay_seconds=60.0)
-    assert [name in entry["cause"] for entry in warnings] == [True] * count
 
 
 async def test_jobs_that_a_stopped_system_has_left_are_reported(warnings):

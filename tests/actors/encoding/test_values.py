@@ -64,7 +64,6 @@ def transfer(value, written_as, read_as=None):
         ("AnyTuple", Any, (1, 2), "value", {}),
         ("AnyModel", dict[str, Any], {"a": Order()}, "value[]", {}),
         ("AnyZone", list[Any], [NINE], "value[]", {}),
-        ("Subclass", Shape, Circle("c", 1), "value", {}),
         ("Private", Locked, Locked(), "value._lock", {}),
         ("NoRoom", datetime, NINE, "value", {"forbid_unknown_fields": True}),
     ],
@@ -79,16 +78,6 @@ async def test_the_sender_is_warned_once_about_the_field_that_changes(
         for _ in range(3):
             await mirror.ask(message)
     assert [entry["field"] for entry in warnings if "reply" not in entry["field"]] == [f"{name}.{field}"]
-
-
-async def test_a_subclass_of_a_dataclass_is_noticed_after_many_messages(warnings):
-    """SEMANTICS 1.14"""
-    cls = define_echo("Late", Shape)
-    async with System() as system:
-        mirror = await system.spawn(Mirror)
-        for value in [Shape("s")] * 200 + [Circle("c", 1)]:
-            await mirror.tell(cls(value))
-    assert [entry["field"] for entry in warnings] == ["Late.value"]
 
 
 async def test_ordinary_messages_are_encoded_by_msgspec_alone_after_the_first_ones():

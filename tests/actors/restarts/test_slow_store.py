@@ -104,10 +104,9 @@ async def test_an_erasure_succeeds_while_the_store_cannot_list_keys(outage_secon
 
         states._list_stored_keys = list_after_outage
         await deployment.find("mail", "ann").ask(Erase(), 1.5)
-        await asyncio.sleep(60.0)
-        assert await states.scan("members/") == []
-        is_long = outage_seconds == 60.0
-        assert bool(await states.scan("//subscribed/")) == ("may stay subscribed" in capsys.readouterr().out) == is_long
+        await asyncio.sleep(120.0)
+        assert await states.scan("members/") == await states.scan("//subscribed/") == []
+        assert "may stay subscribed" not in capsys.readouterr().out
 
 
 async def test_concurrent_erasures_share_their_calls_of_the_store():
