@@ -31,7 +31,7 @@ class UnlistedValues:
         plain, supplement = split_any(body)
         if not supplement:
             return body
-        tree, corrections = self._formats.decode_untyped(plain), []
+        tree, corrections = self._formats.decode_untyped(plain), list[Any]()
         for data, exact in iter_exact_parts(self._formats, tree, supplement, corrections):
             if exact[0] == "model" and isinstance(data, dict):
                 self._reveal_model(data, ModelData(*exact))
