@@ -83,10 +83,14 @@ def _is_program(path: str) -> bool:
 
 
 def _build_search_path(program: Program) -> str:
-    """If an image's program is in a virtual environment, a ``command`` such as ``python`` is found there first."""
-    folder, search_path = Path(program.argv[0]).parent, os.environ.get("PATH", DEFAULT_PATH)
+    """If an image's program is in a virtual environment, a ``command`` such as ``python`` is found there first.
+
+    The usual directories come last, because a confined pod may see none of those in the daemon's ``PATH``.
+    """
+    folder = Path(program.argv[0]).parent
     is_in_environment = folder.is_absolute() and os.path.exists(folder.parent / "pyvenv.cfg")
-    return f"{folder}:{search_path}" if is_in_environment else search_path
+    folders = [*([str(folder)] if is_in_environment else []), *os.environ.get("PATH", DEFAULT_PATH).split(":")]
+    return ":".join([*folders, *(usual for usual in DEFAULT_PATH.split(":") if usual not in folders)])
 
 
 def _build_default_environment(pod: StoredPod, root: Path, program: Program) -> dict[str, str]:
