@@ -1,7 +1,7 @@
 """The rules of a kind: a record of functions for defaults, validation, preparation and table rows.
 
-Request handlers use it in this order: decode, ``default``, field tracking (``update_managed_fields`` with
-``reset_fields``), admission, setting of name, uid and creationTimestamp, ``prepare_*`` (create, update or status), and
+Request handlers use it in this order: decode, ``default``, field tracking (``update_managed_fields``),
+admission, setting of name, uid and creationTimestamp, ``prepare_*`` (create, update or status), and
 ``validate``, ``validate_update`` or ``validate_status``. The new object is changed in place. The old object is shared
 and must not be changed; the new one may contain parts of it.
 """
@@ -17,8 +17,6 @@ from orchestrator.api.table_cells import NAME_AND_AGE, build_name_created_row, d
 from orchestrator.apimachinery.display.tables import Column
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.field import FieldError
-from orchestrator.apimachinery.managed_fields.apply import RESET_MAIN, RESET_STATUS
-from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
 from orchestrator.apimachinery.meta import validate_finalizer_domains, validate_object_meta, validate_object_meta_update
 from orchestrator.apimachinery.names import NameRule, check_dns_subdomain, check_path_segment
 
@@ -295,12 +293,6 @@ class Rules:
         if self.namespaced:
             fields["metadata.namespace"] = meta.get("namespace", "")
         return fields
-
-    def reset_fields(self, subresource: str = "") -> FieldSet:
-        """The fields that a write to the object or to this subresource never owns, for field tracking."""
-        if subresource == "status":
-            return RESET_STATUS
-        return RESET_MAIN if self.has_status else MEMBER
 
     def _keep_metadata(self, meta: Object, old: Object) -> None:
         _restore_field(meta, old, "generation")

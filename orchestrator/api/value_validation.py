@@ -21,7 +21,9 @@ from orchestrator.apimachinery.field import (
     too_many,
 )
 from orchestrator.apimachinery.meta import validate_annotations
-from orchestrator.apimachinery.names import NameRule, check_label_key
+from orchestrator.apimachinery.names import NameRule, check_dns_subdomain, check_label_key
+
+MAX_DRIVER_NAME = 63
 
 
 def validate_format(path: Path, value: str | None, rule: NameRule) -> list[FieldError]:
@@ -80,3 +82,11 @@ def validate_user_annotations(path: Path, annotations: Object | None) -> Iterato
 
 def _check_prefixed_key(key: str) -> list[str]:
     return check_label_key(key) or ([] if "/" in key else ['must be a domain-prefixed key (such as "acme.io/foo")'])
+
+
+def validate_driver_name(name: str, path: Path) -> list[FieldError]:
+    """Validates the name of a CSI or DRA driver."""
+    if not name:
+        return [required(path)]
+    errors = [too_long(path, MAX_DRIVER_NAME)] if len(name) > MAX_DRIVER_NAME else []
+    return errors + [invalid(path, name, text) for text in check_dns_subdomain(name.lower())]

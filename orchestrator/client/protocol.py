@@ -13,7 +13,7 @@ from enum import StrEnum
 import msgspec
 
 from actors import Ask, Ref
-from orchestrator.apimachinery.encoded import EncodedObject
+from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.client.target import Target as Target
 from orchestrator.store.protocol import WatchControl, WatchFrame
 
@@ -87,6 +87,11 @@ class Identity(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """Whether the caller connects over HTTPS. Components in the cluster's own processes are trusted more."""
     since: float = 0.0
     """For a node with a certificate: the start of the certificate's validity (Unix seconds)."""
+
+    def build_user_info(self) -> Object:
+        """The ``UserInfo`` of reviews, admission requests and audit events."""
+        parts = {"username": self.user, "uid": self.uid, "groups": list(self.groups), "extra": self.extra}
+        return {key: value for key, value in parts.items() if value}
 
 
 class Cause(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -1,4 +1,4 @@
-"""Scheduling cycles: one pod (``schedule_pod``), or a run of identical pods that share their cost (``SchedulingRun``).
+"""Scheduling cycles: one pod, or a run of identical pods that share their cost.
 
 Filters and scores are evaluated once for all nodes. Each pod of the run then goes to the best node, and only what this
 changes is evaluated again: the score of that node, and the domains of cluster-wide plugins. Ties are broken at random:
@@ -14,7 +14,7 @@ from functools import cached_property
 
 import numpy as np
 
-from orchestrator.scheduler.decision import Diagnosis, FilterResults, SchedulingDecision
+from orchestrator.scheduler.decision import Diagnosis, FilterResults
 from orchestrator.scheduler.framework import (
     MAX_SCORE,
     Filter,
@@ -44,15 +44,6 @@ Heap = list[tuple[float, int]]
 """(negative sum of score and tie-breaking fraction, column)"""
 
 
-def schedule_pod(snapshot: Snapshot, shape: Shape, profile: Profile, ties: random.Random) -> SchedulingDecision:
-    """Chooses a node for one pod of the shape. Does not change the snapshot."""
-    run = SchedulingRun(snapshot, shape, profile, ties)
-    columns = run.place(1)
-    if not columns:
-        return SchedulingDecision("", diagnosis=run.diagnosis)
-    return SchedulingDecision(snapshot.names[columns[0]], score=run.last_score)
-
-
 @dataclass(slots=True)
 class _StaticScore:
     """A normalized score that depends only on Node objects, not on pods. It changes when the last node with the highest
@@ -79,7 +70,6 @@ class SchedulingRun:
         self._nodes = Nodes(snapshot, shape)
         self._run_filters(filters)
         self._tie_seed = ties.getrandbits(64)
-        self.last_score = 0
 
     @cached_property
     def _jitter(self) -> FloatScores:
@@ -164,8 +154,7 @@ class SchedulingRun:
     def _choose_best_node(self) -> int:
         candidates = self.feasible.nonzero()[0]
         scores = self._local_scores[candidates]
-        self.last_score = int(scores[scores.argmax()])
-        tied = candidates[scores == self.last_score]
+        tied = candidates[scores == scores[scores.argmax()]]
         return int(tied[compute_fractions(self._tie_seed, tied).argmax() if len(tied) > 1 else 0])
 
     def _place_with_independent_scores(self, count: int) -> list[int]:
@@ -174,9 +163,8 @@ class SchedulingRun:
         heap = self._build_heap(count)
         columns: list[int] = []
         while heap and len(columns) < count:
-            key, column = heap[0]
+            _, column = heap[0]
             columns.append(column)
-            self.last_score = int(-key // 1)
             if len(columns) == count:
                 break
             score = self._table.add_pod_and_score(column)
@@ -221,10 +209,9 @@ class SchedulingRun:
         heaps = {key: self._build_heap(count, columns) for key, columns in groups.members.items()}
         columns: list[int] = []
         while len(columns) < count:
-            best, key = _find_best_group(heaps, weight, groups)
+            _, key = _find_best_group(heaps, weight, groups)
             if key is None:
                 break
-            self.last_score = int(best // 1)
             _, column = heapq.heappop(heaps[key])
             columns.append(column)
             if not heaps[key]:
@@ -271,7 +258,6 @@ class SchedulingRun:
             if total[column] == -np.inf:
                 break
             columns.append(column)
-            self.last_score = int(total[column] // 1)
             for _, session in self._score_sessions:
                 session.placed(column)
             if len(columns) == count:

@@ -43,15 +43,6 @@ def format_reason_counts(reasons: Iterable[tuple[str, int]]) -> str:
     return ", ".join(sorted(f"{count} {reason}" for reason, count in reasons))
 
 
-@dataclass(frozen=True, slots=True)
-class SchedulingDecision:
-    """The node chosen for a pod. ``node`` is "" when the pod is unschedulable; then ``diagnosis`` says why."""
-
-    node: str
-    score: int = 0
-    diagnosis: Diagnosis | None = None
-
-
 class FilterResults:
     """Collects the results of filters in order. A node counts only for the first filter that rejects it."""
 

@@ -9,7 +9,7 @@ from orchestrator.api.rules import find_rules
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.field import FieldError
-from orchestrator.apimachinery.managed_fields.apply import update_managed_fields
+from orchestrator.apimachinery.managed_fields.apply import RESET_MAIN, update_managed_fields
 from tests.oracle.cases import NAMESPACE
 
 NOW = 1_800_000_000.0
@@ -27,7 +27,7 @@ def simulate_create(body: dict[str, Any], api_version: str, kind: str) -> tuple[
         meta["namespace"] = NAMESPACE
     rules.default(obj)
     managed = update_managed_fields(
-        None, obj, type, "Python-urllib", version=api_version, now=NOW, reset=rules.reset_fields()
+        None, obj, type, "Python-urllib", version=api_version, now=NOW, reset=RESET_MAIN if rules.has_status else {}
     )
     meta["uid"] = "00000000-0000-0000-0000-000000000001"
     meta["creationTimestamp"], meta["resourceVersion"] = "2027-01-15T07:59:57Z", "1"

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from orchestrator.scheduler.cycle import schedule_pod
+from orchestrator.scheduler.cycle import SchedulingRun
 from orchestrator.scheduler.snapshot import Snapshot
 from tests.scheduler import reference
 from tests.scheduler.clusters import ClusterGenerator
@@ -47,10 +47,9 @@ def test_a_pod_that_is_on_its_way_out_counts_as_one_that_was_placed_so(block: in
 
 def test_a_cluster_without_nodes_says_so() -> None:
     pod = ClusterGenerator(1).pod()
-    decision = schedule_pod(Snapshot(), pod_shape(pod), PROFILE, random.Random(1))
-    assert decision.node == ""
-    assert decision.diagnosis is not None
-    assert decision.diagnosis.message() == "no nodes available to schedule pods"
+    run = SchedulingRun(Snapshot(), pod_shape(pod), PROFILE, random.Random(1))
+    assert not run.place(1)
+    assert run.diagnosis.message() == "no nodes available to schedule pods"
 
 
 def test_ties_are_broken_at_random_and_the_same_for_one_seed() -> None:
@@ -60,10 +59,12 @@ def test_ties_are_broken_at_random_and_the_same_for_one_seed() -> None:
     state.nodes = [{**node, "metadata": {"name": f"n{index}", "labels": {}}} for index in range(8)]
     pod = {"metadata": {"namespace": "default"}, "spec": {"containers": [{"image": "x"}]}}
     chosen = [
-        schedule_pod(build_snapshot(state), pod_shape(pod), PROFILE, random.Random(seed)).node for seed in range(30)
+        SchedulingRun(build_snapshot(state), pod_shape(pod), PROFILE, random.Random(seed)).place(1)[0]
+        for seed in range(30)
     ]
     again = [
-        schedule_pod(build_snapshot(state), pod_shape(pod), PROFILE, random.Random(seed)).node for seed in range(30)
+        SchedulingRun(build_snapshot(state), pod_shape(pod), PROFILE, random.Random(seed)).place(1)[0]
+        for seed in range(30)
     ]
     assert chosen == again
     assert len(set(chosen)) > 4

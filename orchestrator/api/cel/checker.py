@@ -24,6 +24,7 @@ from orchestrator.api.cel.tree import (
     Node,
     Select,
     StructLiteral,
+    format_dotted_name,
 )
 from orchestrator.api.cel.types import (
     BOOL,
@@ -135,7 +136,7 @@ class TypeChecker:
         return TYPE_NAMES.get(name)
 
     def _check_select(self, node: Select) -> Type:
-        name = "" if node.is_presence_test else format_dotted_name(node)
+        name = "" if node.is_presence_test else format_dotted_name(node).lstrip(".")
         if name and not any(name.partition(".")[0] in scope for scope in self._scopes):
             selected_type = self._look_up_global(name)
             if selected_type is not None:
@@ -176,7 +177,7 @@ class TypeChecker:
 
     def _resolve_function(self, node: Call, types: list[Type]) -> Type:
         if node.target is not None:
-            prefix = format_dotted_name(node.target)
+            prefix = format_dotted_name(node.target).lstrip(".")
             functions = self._find_overloads(f"{prefix}.{node.function}") if prefix else None
             if functions:  # ``sets.contains`` is a function; ``sets`` is not a variable
                 node.function, node.target = f"{prefix}.{node.function}", None
@@ -339,12 +340,3 @@ class TypeChecker:
         actual = self._check_node(node)
         if not self._try_unify((expected,), (actual,)):
             self._report_error(node.at, f"expected type '{expected}' but found '{actual}'")
-
-
-def format_dotted_name(node: Node) -> str:
-    """The node as a dotted name such as ``a.b.c``; "" for every other node."""
-    parts: list[str] = []
-    while isinstance(node, Select) and not node.is_presence_test:
-        parts.append(node.field)
-        node = node.operand
-    return ".".join([node.name, *reversed(parts)]).lstrip(".") if isinstance(node, Name) else ""

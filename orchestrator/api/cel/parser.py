@@ -24,6 +24,7 @@ from orchestrator.api.cel.tree import (
     Select,
     StructField,
     StructLiteral,
+    format_dotted_name,
 )
 
 T = TypeVar("T")
@@ -182,7 +183,7 @@ class _Parser:
                 function = "_[?_]" if self._accept_token("?") else "_[_]"
                 node = Call(token.at, function, None, [node, self._parse_expression()])
                 self._expect_token("]")
-            elif token.kind == "{" and (name := _format_qualified_name(node)):
+            elif token.kind == "{" and (name := format_dotted_name(node)):
                 self._position += 1
                 node = StructLiteral(token.at, name, self._parse_struct_fields())
             else:
@@ -310,12 +311,3 @@ class _Parser:
             return StructField(colon.at, name.text.strip("`"), self._parse_expression(), optional)
 
         return self._parse_comma_separated("}", parse_field)
-
-
-def _format_qualified_name(node: Node) -> str:
-    """The node as a dotted name such as ``a.b.c``; "" if it is not such a name."""
-    parts: list[str] = []
-    while isinstance(node, Select) and not node.is_presence_test:
-        parts.append(node.field)
-        node = node.operand
-    return ".".join([node.name, *reversed(parts)]) if isinstance(node, Name) else ""

@@ -114,3 +114,12 @@ class Comprehension(msgspec.Struct, eq=False):
 
 
 Node = Literal | Name | Select | Call | ListLiteral | MapLiteral | StructLiteral | Comprehension
+
+
+def format_dotted_name(node: Node) -> str:
+    """The node as a dotted name such as ``a.b.c``; "" for every other node."""
+    parts: list[str] = []
+    while isinstance(node, Select) and not node.is_presence_test:
+        parts.append(node.field)
+        node = node.operand
+    return ".".join([node.name, *reversed(parts)]) if isinstance(node, Name) else ""

@@ -9,6 +9,7 @@ from orchestrator.api.groups.core.persistent_sources import validate_volume_sour
 from orchestrator.api.kind_warnings import DEPRECATED_NODE_LABELS, UpdateWarningRules, warn_deprecated_label_keys
 from orchestrator.api.strategy import Rules, no_op, setdefault, spec_changed, with_zero_values
 from orchestrator.api.table_cells import UNSET, format_object_age, name_of, parse_columns
+from orchestrator.api.value_validation import validate_driver_name
 from orchestrator.apimachinery.display.tables import Column
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -38,7 +39,6 @@ _RECLAIM = ("Delete", "Retain")
 _GROUP_POLICIES = ("File", "None", "ReadWriteOnceWithFSType")
 _LIFECYCLES = ("Persistent", "Ephemeral")
 MIN_PERIOD_SECONDS = 10
-MAX_DRIVER = 63
 MAX_NODE_ID = 256
 MAX_PARAMETERS = 512
 MAX_MAP_BYTES = 256 * 1024
@@ -142,7 +142,7 @@ def _validate_no_empty_topology_terms(obj: Object) -> list[FieldError]:
 
 def _validate_attachment(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    errors = _validate_driver_name(spec.get("attacher") or "", _SPEC.child("attacher"))
+    errors = validate_driver_name(spec.get("attacher") or "", _SPEC.child("attacher"))
     source, path = spec.get("source") or {}, _SPEC.child("source")
     name, inline = source.get("persistentVolumeName"), source.get("inlineVolumeSpec")
     if (name is None) == (inline is None):
@@ -195,20 +195,12 @@ def _validate_attachment_status(new: Object, old: Object) -> list[FieldError]:
     return errors
 
 
-def _validate_driver_name(name: str, path: Path) -> list[FieldError]:
-    """Validates the name of a CSI driver."""
-    if not name:
-        return [required(path)]
-    errors = [too_long(path, MAX_DRIVER)] if len(name) > MAX_DRIVER else []
-    return errors + [invalid(path, name, text) for text in check_dns_subdomain(name.lower())]
-
-
 def _validate_csi_node(obj: Object) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[str] = set()
     for position, driver in enumerate((obj.get("spec") or {}).get("drivers") or ()):
         path, name, node = _SPEC.child("drivers").index(position), driver.get("name") or "", driver.get("nodeID") or ""
-        errors.extend(_validate_driver_name(name, path.child("name")))
+        errors.extend(validate_driver_name(name, path.child("name")))
         if not node:
             errors.append(required(path.child("nodeID")))
         elif len(node.encode()) > MAX_NODE_ID:

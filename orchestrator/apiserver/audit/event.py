@@ -73,10 +73,10 @@ def _encode_event(
         "stage": stage,
         "requestURI": origin.uri,
         "verb": record.attributes.verb,
-        "user": _build_user_info(origin.impersonator or record.identity),
+        "user": user.build_user_info() if (user := origin.impersonator or record.identity) else {},
     }
     if origin.impersonator is not None:
-        event["impersonatedUser"] = _build_user_info(record.identity)
+        event["impersonatedUser"] = record.identity.build_user_info() if record.identity else {}
     event |= {"sourceIPs": list(origin.addresses)} if origin.addresses else {}
     event |= {"userAgent": _truncate_user_agent(origin.agent)} if origin.agent else {}
     if not record.attributes.path:
@@ -94,13 +94,6 @@ def _encode_event(
     if annotations:
         event["annotations"] = annotations
     return orjson.dumps(event, option=orjson.OPT_APPEND_NEWLINE)
-
-
-def _build_user_info(identity: Identity | None) -> Object:
-    if identity is None:
-        return {}
-    parts = {"username": identity.user, "uid": identity.uid, "groups": list(identity.groups), "extra": identity.extra}
-    return {key: value for key, value in parts.items() if value}
 
 
 def _truncate_user_agent(agent: str) -> str:

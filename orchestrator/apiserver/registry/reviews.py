@@ -57,7 +57,7 @@ class ReviewHandler:
             case "SelfSubjectRulesReview":
                 status = self._review_rules(call.identity, spec)
             case "SelfSubjectReview":
-                status = {"userInfo": build_user_info(call.identity)}
+                status = {"userInfo": call.identity.build_user_info()}
             case _:
                 status = await self._review_token(spec)
         result: Object = {
@@ -112,7 +112,7 @@ class ReviewHandler:
             identity, audiences = await self._authenticator.authenticate(text, wanted)
         except Unauthenticated as error:
             return {"error": str(error), "user": {}}
-        return {"authenticated": True, "user": build_user_info(identity), "audiences": list(audiences)}
+        return {"authenticated": True, "user": identity.build_user_info(), "audiences": list(audiences)}
 
 
 def _read_subject_identity(spec: Object) -> Identity:
@@ -151,17 +151,6 @@ def _read_field_selector(selector: Object) -> str:
 def _check_access_review(call: Call, body: Object) -> None:
     if field_errors := list(validate_access_review(call.resource.kind, body, call.namespace)):
         raise errors.invalid(call.resource.group, "", "", field_errors)
-
-
-def build_user_info(identity: Identity) -> Object:
-    info: Object = {"username": identity.user}
-    if identity.uid:
-        info["uid"] = identity.uid
-    if identity.groups:
-        info["groups"] = list(identity.groups)
-    if identity.extra:
-        info["extra"] = identity.extra
-    return info
 
 
 KINDS = frozenset(

@@ -10,5 +10,5 @@ In reading order: ``runtime`` (the interface), ``errors``, and the implementatio
 - ``docker/`` (a Docker engine), ``cri/`` (containerd and CRI-O)
 
 Shared by the implementations: ``deadlines``, ``exec``, ``image_name``, ``image_user``, ``oom_group``, ``oom_log``,
-``pod_cgroup``, ``image_disk``, ``leftovers``, ``pulling``, ``relist``.
+``pod_cgroup``, ``image_disk``, ``leftovers``, ``pulling``, ``relist``, ``termination_message``.
 """

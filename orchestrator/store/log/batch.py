@@ -63,7 +63,7 @@ def decode_batch(data: bytes, previous: int | None = None) -> AppendBatch:
     if len(data) < HEADER_BYTES:
         raise BatchDamaged("the batch's header", f"{HEADER_BYTES} bytes", f"{len(data)}")
     checksum = crc32(data[: _HEADER.size])
-    _verify_checksum("the batch's header", checksum, data, _HEADER.size)
+    verify_checksum("the batch's header", checksum, data, _HEADER.size)
     term, vote, commit, first, count, follows = _HEADER.unpack_from(data)
     if previous is not None and follows != previous:
         raise BatchDamaged("the batch's header", f"one that follows the checksum {previous:08x}", f"{follows:08x}")
@@ -89,11 +89,11 @@ def _decode_entry(data: bytes, position: int, index: int, checksum: int) -> tupl
         raise BatchDamaged(where, f"a payload of {length} bytes", f"{len(data) - start}")
     payload = data[start : start + length]
     checksum = crc32(payload, crc32(data[position : position + _ENTRY.size], checksum))
-    _verify_checksum(where, checksum, data, position + _ENTRY.size)
+    verify_checksum(where, checksum, data, position + _ENTRY.size)
     return LogEntry(index, term, payload), checksum
 
 
-def _verify_checksum(where: str, computed: int, data: bytes, position: int) -> None:
+def verify_checksum(where: str, computed: int, data: bytes, position: int) -> None:
     (written,) = _CHECKSUM.unpack_from(data, position)
     if computed != written:
         raise BatchDamaged(where, f"checksum {written:08x}", f"{computed:08x}")

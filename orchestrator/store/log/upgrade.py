@@ -13,7 +13,7 @@ from struct import Struct, pack
 from typing import Any
 from zlib import crc32
 
-from orchestrator.store.log.batch import BatchDamaged, encode_batch
+from orchestrator.store.log.batch import BatchDamaged, encode_batch, verify_checksum
 from orchestrator.store.raft.entry import HardState, LogEntry
 
 _HEADER = Struct("<QQQQI")
@@ -76,7 +76,7 @@ def decode_legacy_batch(data: bytes) -> tuple[HardState, list[LogEntry]]:
     """Decodes a batch of format 1 or 2. Raises ``BatchDamaged``."""
     if not isinstance(data, bytes) or len(data) < _HEADER.size + _CHECKSUM.size:
         raise BatchDamaged("the batch's header", f"{_HEADER.size + _CHECKSUM.size} bytes", f"{data!r:.80}")
-    _verify_checksum("the batch's header", crc32(data[: _HEADER.size]), data, _HEADER.size)
+    verify_checksum("the batch's header", crc32(data[: _HEADER.size]), data, _HEADER.size)
     term, vote, commit, first, count = _HEADER.unpack_from(data)
     entries = []
     position = _HEADER.size + _CHECKSUM.size
@@ -98,13 +98,7 @@ def _decode_legacy_entry(data: bytes, position: int, expected: int) -> tuple[Log
     payload = data[start : start + length]
     if len(payload) < length:
         raise BatchDamaged(where, f"a payload of {length} bytes", f"{len(payload)}")
-    _verify_checksum(where, crc32(payload, crc32(head)), data, position + _ENTRY.size)
+    verify_checksum(where, crc32(payload, crc32(head)), data, position + _ENTRY.size)
     if index != expected:
         raise BatchDamaged(where, f"index {expected}", f"{index}")
     return LogEntry(index, term, payload), start + length
-
-
-def _verify_checksum(where: str, computed: int, data: bytes, position: int) -> None:
-    (written,) = _CHECKSUM.unpack_from(data, position)
-    if computed != written:
-        raise BatchDamaged(where, f"checksum {written:08x}", f"{computed:08x}")

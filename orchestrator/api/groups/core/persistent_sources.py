@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterator
 
 from orchestrator.api.pod.volumes.files import validate_no_backsteps
 from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.value_validation import validate_driver_name
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required, too_long
+from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 
 Errors = Iterator[FieldError]
-MAX_DRIVER_NAME_LENGTH = 63
 MAX_ISCSI_INTERFACE_BYTES = 64
 MAX_UNIT = 255
 """The highest number of a partition or a logical unit."""
@@ -132,9 +132,7 @@ def _validate_nfs(source: Object, path: Path) -> Errors:
 
 def _validate_csi(source: Object, path: Path) -> Errors:
     if driver := source.get("driver"):
-        if len(driver) > MAX_DRIVER_NAME_LENGTH:
-            yield too_long(path.child("driver"), MAX_DRIVER_NAME_LENGTH)
-        yield from (invalid(path.child("driver"), driver, text) for text in check_dns_subdomain(driver.lower()))
+        yield from validate_driver_name(driver, path.child("driver"))
     for step in ("controllerPublish", "controllerExpand", "nodePublish", "nodeExpand"):
         if (secret := source.get(f"{step}SecretRef")) is None:
             continue

@@ -11,7 +11,6 @@ import orjson
 from orchestrator.api.groups.core.resource_names import is_extended
 from orchestrator.api.groups.devices.names import (
     validate_device_name,
-    validate_driver_name,
     validate_fully_qualified_name,
     validate_list,
     validate_name,
@@ -19,6 +18,7 @@ from orchestrator.api.groups.devices.names import (
 )
 from orchestrator.api.groups.devices.selectors import validate_device_selector
 from orchestrator.api.groups.devices.taints import validate_device_toleration
+from orchestrator.api.value_validation import validate_driver_name
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     ErrorType,

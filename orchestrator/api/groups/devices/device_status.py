@@ -8,9 +8,15 @@ from ipaddress import ip_interface
 
 from orchestrator.api.groups.devices.allocation import device_id
 from orchestrator.api.groups.devices.claims import validate_opaque_json
-from orchestrator.api.groups.devices.names import validate_device_name, validate_driver_name, validate_pool_name
+from orchestrator.api.groups.devices.names import validate_device_name, validate_pool_name
 from orchestrator.api.status_conditions import validate_all_conditions
-from orchestrator.api.value_validation import validate_formats, validate_max_bytes, validate_max_items, validate_unique
+from orchestrator.api.value_validation import (
+    validate_driver_name,
+    validate_formats,
+    validate_max_bytes,
+    validate_max_items,
+    validate_unique,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid
 from orchestrator.apimachinery.quoting import quote

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
+from orchestrator.api.value_validation import validate_driver_name
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, required, too_long, too_many
 from orchestrator.apimachinery.names import NameRule, check_c_identifier, check_dns_label, check_dns_subdomain
 
-MAX_DRIVER = 63
 MAX_POOL = 253
 MAX_IDENTIFIER = 32
 
@@ -22,13 +22,6 @@ def validate_name(name: str, path: Path, rule: NameRule) -> list[FieldError]:
 def validate_device_name(name: str, path: Path) -> list[FieldError]:
     """Validates the name of a device, request or counter, which must be a DNS label."""
     return validate_name(name, path, check_dns_label)
-
-
-def validate_driver_name(name: str, path: Path) -> list[FieldError]:
-    if not name:
-        return [required(path)]
-    errors = [too_long(path, MAX_DRIVER)] if len(name) > MAX_DRIVER else []
-    return errors + [invalid(path, name, text) for text in check_dns_subdomain(name.lower())]
 
 
 def validate_pool_name(name: str, path: Path) -> list[FieldError]:

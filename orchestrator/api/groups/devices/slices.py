@@ -10,7 +10,6 @@ from typing import Any
 from orchestrator.api.groups.devices.capacity import validate_request_policy
 from orchestrator.api.groups.devices.names import (
     validate_device_name,
-    validate_driver_name,
     validate_list,
     validate_name,
     validate_pool_name,
@@ -19,6 +18,7 @@ from orchestrator.api.groups.devices.names import (
 )
 from orchestrator.api.groups.devices.taints import validate_device_taint
 from orchestrator.api.pod.placement_validation import validate_node_selector
+from orchestrator.api.value_validation import validate_driver_name
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,

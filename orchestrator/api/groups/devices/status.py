@@ -21,7 +21,6 @@ from orchestrator.api.groups.devices.claims import (
 from orchestrator.api.groups.devices.device_status import validate_device_statuses, validate_share_id
 from orchestrator.api.groups.devices.names import (
     validate_device_name,
-    validate_driver_name,
     validate_list,
     validate_pool_name,
 )
@@ -29,6 +28,7 @@ from orchestrator.api.groups.devices.slices import validate_binding_conditions
 from orchestrator.api.groups.devices.taints import validate_device_toleration
 from orchestrator.api.pod.placement_validation import validate_node_selector
 from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.value_validation import validate_driver_name
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,

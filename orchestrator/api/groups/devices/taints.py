@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from orchestrator.api.groups.devices.names import (
     validate_device_name,
-    validate_driver_name,
     validate_name,
     validate_pool_name,
 )
+from orchestrator.api.value_validation import validate_driver_name
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required
 from orchestrator.apimachinery.names import check_label_key, check_label_value

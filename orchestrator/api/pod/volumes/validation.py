@@ -13,7 +13,7 @@ from orchestrator.api.pod.volumes.files import (
 )
 from orchestrator.api.pod.volumes.projected import validate_projected
 from orchestrator.api.ratcheting import ratchet
-from orchestrator.api.value_validation import validate_required_format
+from orchestrator.api.value_validation import validate_driver_name, validate_required_format
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -23,7 +23,6 @@ from orchestrator.apimachinery.field import (
     invalid,
     not_supported,
     required,
-    too_long,
 )
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 from orchestrator.apimachinery.quantity import QuantityError, compare_quantities
@@ -37,7 +36,6 @@ _PERSISTENT_SOURCES = frozenset(
     )
 )
 """The sources that have the same rules as in a PersistentVolume."""
-MAX_DRIVER = 63
 MAX_DIRECTORY_MODE = 0o1777
 _PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 SOURCES = (
@@ -139,12 +137,7 @@ def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldEr
 
 
 def _validate_csi(source: Object, path: Path, errors: list[FieldError]) -> None:
-    driver, place = source.get("driver") or "", path.child("driver")
-    if not driver:
-        errors.append(required(place))
-    if len(driver) > MAX_DRIVER:
-        errors.append(too_long(place, MAX_DRIVER))
-    errors.extend(invalid(place, driver, text) for text in check_dns_subdomain(driver.lower()) if driver)
+    errors.extend(validate_driver_name(source.get("driver") or "", path.child("driver")))
     if (secret := source.get("nodePublishSecretRef")) is not None:
         place = path.child("name") if secret.get("name") else path.child("nodePublishSecretRef", "name")
         errors.extend(ratchet(validate_required_format(place, secret.get("name"), check_dns_subdomain)))

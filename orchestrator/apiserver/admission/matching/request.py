@@ -57,7 +57,7 @@ def build_admission_request(write: Write, resource: Resource) -> Object:
         "name": name_of(write),
         "namespace": namespace_of(write),
         "operation": operation_of(write).value,
-        "userInfo": _build_user_info(write),
+        "userInfo": {"username": "", "groups": []} | write.call.identity.build_user_info(),
         "dryRun": call.options.dry_run,
         "options": build_admission_options(operation_of(write), call.options),
     }
@@ -73,16 +73,6 @@ def _build_group_version_kind(resource: Resource, subresource: str) -> Object:
 
 def _build_group_version_resource(resource: Resource) -> Object:
     return {"group": resource.group, "version": resource.version, "resource": resource.plural}
-
-
-def _build_user_info(write: Write) -> Object:
-    identity = write.call.identity
-    user_info: Object = {"username": identity.user, "groups": list(identity.groups)}
-    if identity.uid:
-        user_info["uid"] = identity.uid
-    if identity.extra:
-        user_info["extra"] = identity.extra
-    return user_info
 
 
 def build_admission_options(operation: Operation, options: Options) -> Object | None:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import os
-import stat
 from collections.abc import Mapping
 from importlib.util import find_spec
 from pathlib import Path
+
+from orchestrator.kubelet.runtime.docker.address import is_usable_socket
 
 ENDPOINT_VARIABLE = "CONTAINER_RUNTIME_ENDPOINT"
 """The variable that ``crictl`` reads."""
@@ -25,15 +26,7 @@ def find_socket(endpoint: str = "", environment: Mapping[str, str] | None = None
         if not path.startswith("/"):
             raise ValueError(f"expected a socket such as {UNIX_SCHEME}{DEFAULT_SOCKETS[0]}, found {endpoint!r}")
         return Path(path)
-    return next((path for path in DEFAULT_SOCKETS if is_usable(path)), None)
-
-
-def is_usable(path: Path) -> bool:
-    """Whether ``path`` is a socket to which this user may connect."""
-    try:
-        return stat.S_ISSOCK(path.stat().st_mode) and os.access(path, os.W_OK)
-    except OSError:
-        return False
+    return next((path for path in DEFAULT_SOCKETS if is_usable_socket(path)), None)
 
 
 def is_installed() -> bool:

@@ -12,7 +12,6 @@ from orchestrator.kubelet.settings import LogRotation
 
 SANDBOX_FILE = "sandbox"
 SOCKET_FILE = "socket"
-MAX_MESSAGE_BYTES = 4096
 
 
 def store_socket(root: Path, socket: Path) -> None:
@@ -38,19 +37,6 @@ def load_sandbox(folder: Path) -> api.SandboxConfig | None:
 
 def message_file(folder: Path, name: str, attempt: int) -> Path:
     return folder / f"{name}.{attempt}.termination-log"
-
-
-def create_message_file(file: Path) -> None:
-    file.touch()
-    file.chmod(0o666)
-
-
-def read_termination_message(file: Path) -> bytes:
-    try:
-        with file.open("rb") as opened:
-            return opened.read(MAX_MESSAGE_BYTES)
-    except FileNotFoundError:
-        return b""
 
 
 def store_seccomp(folder: Path, profile: str) -> str:

@@ -78,6 +78,7 @@ from orchestrator.kubelet.runtime.runtime import (
     SandboxConfig,
     Session,
 )
+from orchestrator.kubelet.runtime.termination_message import create_message_file
 from orchestrator.kubelet.settings import DEFAULT_LOG_ROTATION, LogRotation
 
 MAX_STARTS = 8
@@ -393,7 +394,7 @@ class CriRuntime:
         if pod is None or pod.sandbox is None or not pod.sandbox.ready or sandbox is None:
             raise RuntimeFailure("SandboxNotReady", f"pod {pod_uid} has no ready sandbox")
         message = files.message_file(folder, config.name, config.attempt)
-        await asyncio.to_thread(files.create_message_file, message)
+        await asyncio.to_thread(create_message_file, message)
         profile = config.confinement.seccomp
         has_file = profile not in ("", specification.UNCONFINED)
         request = specification.build_container_config(

@@ -30,6 +30,7 @@ from orchestrator.kubelet.runtime.runtime import (
     RuntimePod,
     Sandbox,
 )
+from orchestrator.kubelet.runtime.termination_message import read_termination_message
 
 ENGINE_FAILED = "EngineFailed"
 
@@ -155,7 +156,7 @@ class RuntimeView:
         """The termination message of an ended container."""
         folder, name = self._root / status.labels[POD_UID], status.labels[CONTAINER_LABEL]
         text = await asyncio.to_thread(
-            files.read_termination_message, files.message_file(folder, name, status.metadata.attempt)
+            read_termination_message, files.message_file(folder, name, status.metadata.attempt)
         )
         if not text and status.exit_code and status.annotations[MESSAGE_FROM_LOG]:
             log = folder / log_name(name, status.metadata.attempt)

@@ -3,8 +3,8 @@
 In reading order:
 
 - ``runtime`` (the interface), ``support`` (the fields of a pod that it serves)
-- ``specification`` (builds requests to create containers) with ``resources``, ``privileges``, ``limits``,
-  ``termination_message`` and ``podman_defaults``
+- ``specification`` (builds requests to create containers) with ``resources``, ``privileges``, ``limits`` and
+  ``podman_defaults``
 - ``parsing`` (parses the engine's responses), ``inspect_cache``, ``watcher`` (events), ``containerd_check``
 - ``session`` (exec and attach), ``localhost`` (port-forward), ``logs/``
 - ``images``, ``mirrors``, ``image_users``, ``unpacking`` (image volumes), ``pause`` (builds the image of sandboxes)

@@ -7,7 +7,6 @@ import json
 import os
 import socket
 import ssl
-import stat
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -33,14 +32,7 @@ class EngineAddress(NamedTuple):
 
     def is_usable(self) -> bool:
         """Whether the address is a Unix socket to which this user may connect."""
-        try:
-            return (
-                self.socket is not None
-                and stat.S_ISSOCK(self.socket.stat().st_mode)
-                and os.access(self.socket, os.W_OK)
-            )
-        except OSError:
-            return False
+        return self.socket is not None and is_usable_socket(self.socket)
 
 
 def find_address(environment: Mapping[str, str] | None = None) -> EngineAddress:
@@ -127,3 +119,8 @@ def _read_json_object(file: Path) -> dict[str, Any]:
     if not isinstance(document, dict):
         raise ValueError(f"cannot read {file}: expected an object, found {type(document).__name__}")
     return document
+
+
+def is_usable_socket(path: Path) -> bool:
+    """Whether ``path`` is a socket to which this user may connect."""
+    return os.access(path, os.W_OK) and path.is_socket()

@@ -47,7 +47,6 @@ from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_setting
 from orchestrator.kubelet.runtime.docker.session import EXEC_START_ERROR, open_attach, open_exec
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL, POD_NAME, POD_NAMESPACE, POD_UID
 from orchestrator.kubelet.runtime.docker.support import SUPPORT, build_support, supports_cdi
-from orchestrator.kubelet.runtime.docker.termination_message import create_message_file, read_termination_message
 from orchestrator.kubelet.runtime.docker.tool import create_path, is_local_container_process, remove_tree, set_owners
 from orchestrator.kubelet.runtime.docker.unpacking import unpack_image
 from orchestrator.kubelet.runtime.docker.watcher import EngineWatcher
@@ -77,6 +76,7 @@ from orchestrator.kubelet.runtime.runtime import (
     SandboxConfig,
     Session,
 )
+from orchestrator.kubelet.runtime.termination_message import create_message_file, read_termination_message
 from orchestrator.kubelet.support import CLAIM_FIELDS
 
 if TYPE_CHECKING:
