@@ -38,6 +38,7 @@ from actors.codec import Header
 from actors.context import Context
 from actors.dead_letters import DeadLetter
 from actors.durable import Durable
+from actors.durable.large.mapping import LargeDict
 from actors.durable.migrations.numbered import migration
 from actors.encoding.custom_types import register_type
 from actors.errors import (
@@ -135,6 +136,7 @@ __all__ = [
     "JobStatus",
     "Jobs",
     "Keyed",
+    "LargeDict",
     "Limits",
     "LoopClock",
     "Mailbox",

@@ -9,7 +9,7 @@ Modules in reading order:
   ``lookalikes`` (refuses declarations that store nothing), ``erasure`` (deletes descendants and subscriptions).
 - Asks with IDs: ``once`` (runs the handler or repeats its reply), ``replies`` (their stored form),
   ``fingerprint`` (recognizes a repeat), ``canonical`` (one encoding for equal values), ``digest`` (the hash of 0.7.0).
-- A changed class: ``migrations/``.
+- A changed class: ``migrations/``. Fields with many entries: ``large/``.
 - Stored work: ``schedule`` (due times on the wall clock), ``reminders``,
   ``stranded`` (warns about names under which the work would not be found again).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared

@@ -11,11 +11,9 @@ from actors._core.cell import Cell, State
 from actors._core.drain import POLL_SECONDS, drain
 from actors._core.keyed import KeyedRestartManager
 from actors._core.runtime import Runtime
-from actors.actor import Actor
 from actors.codec import Frame
 from actors.durable.fields import find_durable_fields
 from actors.message import STREAM_MARK
-from actors.remoting.placement import Placed
 
 
 class AcceptedMessages:
@@ -59,13 +57,14 @@ class AcceptedMessages:
         return self._has_durable_fields(factory) if isinstance(factory, type) else not cell.crashes
 
     def _runs_durable_actor_elsewhere(self, cell: Cell) -> bool:
-        factory = cell.spec.args[1] if cell.spec.factory is Placed else cell.spec.factory
-        return type(cell.actor) is Placed and isinstance(factory, type) and self._has_durable_fields(factory)
+        factories = (cell.spec.factory, *cell.spec.args[1:2])  # The arguments of a stand-in are a node and a factory.
+        is_durable = (isinstance(factory, type) and self._has_durable_fields(factory) for factory in factories)
+        return hasattr(cell.actor, "_count_handled_on_node") and any(is_durable)
 
     def _has_durable_fields(self, cls: type) -> bool:
         if cls not in self._durable_classes:
             try:
-                self._durable_classes[cls] = find_durable_fields(cls, Actor) is not None
+                self._durable_classes[cls] = find_durable_fields(cls, object) is not None
             except (TypeError, ValueError):  # No actor of this class starts.
                 self._durable_classes[cls] = False
         return self._durable_classes[cls]

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
 
 import msgspec
 
 from actors.codec import Codec
+from actors.durable.large.mapping import LargeDict
 from actors.durable.migrations.plain_data import list_extra_paths, merge_unknown_data
 from actors.durable.read_back import check_read_back, warn_about_type_change
 from actors.durable.snapshot import EncodedFields
@@ -48,44 +50,61 @@ class FieldCodec:
                 warn_about_type_change(self.types[name], default, value)
             setattr(self._actor, name, value)
             body = self._checked[name] = self.types[name].encode_wrapped(value)
-            if self._has_new_defaults(name, body, stored[name]):
-                with suppress(ValueError):
-                    self._stored[name] = self._prepare_field(name, body)
+            if self._has_new_defaults(name, value, body, stored[name]):
+                with suppress(Unpackable):
+                    self._stored[name] = self.prepare_value(name, value, body, self.get_versions(name))
                     has_new_values = True
         for name, body in stored.items():
             if body != written.get(name) and self._stored[name] != self._checked.get(name):
                 self._hidden[name] = written.get(name, b""), self._checked.get(name, b"")
         return has_new_values
 
-    def _has_new_defaults(self, name: str, body: bytes, stored: bytes) -> bool:
+    def _has_new_defaults(self, name: str, value: Any, body: bytes, stored: bytes) -> bool:
         if self.types[name].declared.has_omitted_defaults:
-            body = self._add_omitted_defaults(name, body)
+            body = self._add_omitted_defaults(name, value, body)
         supplement, stored_supplement = unwrap(body)[1], unwrap(stored)[1]
         if supplement and stored_supplement and list_extra_paths(self._codec, supplement, stored_supplement, name):
             return True  # A model has a new private attribute or excluded field.
         return bool(list_extra_paths(self._codec, body, stored, name))
 
-    def encode(self) -> EncodedFields:
+    def encode(self, names: Iterable[str] | None = None) -> EncodedFields:
         """Encode the current values, to detect changes or to pass to ``prepare``. Raises ``Unpackable``."""
-        fields = {}
-        for name, typed in self.types.items():
-            try:
-                encode = typed.encode_wrapped if typed.needs_supplement else self._codec.encode_raw
-                fields[name] = encode(getattr(self._actor, name))
-            except Exception as error:
-                raise Unpackable(type(self._actor).__qualname__, name, str(error)) from error
-        return fields
+        return {name: self.encode_value(name, self._read(name)) for name in (self.types if names is None else names)}
+
+    def _read(self, name: str) -> Any:
+        value = getattr(self._actor, name)
+        return value._data if type(value) is LargeDict else value
+
+    def encode_value(self, name: str, value: Any) -> bytes:
+        """Encode a value of the type of a field. Raises ``Unpackable``."""
+        typed = self.types[name]
+        try:
+            return typed.encode_wrapped(value) if typed.needs_supplement else self._codec.encode_raw(value)
+        except Exception as error:
+            raise Unpackable(type(self._actor).__qualname__, name, str(error)) from error
 
     def prepare(self, fields: EncodedFields) -> EncodedFields:
         """The stored form of the current ``fields``. Raises ``Unpackable`` if a value would not be read back equal."""
         for name, body in fields.items():
             if body != self._checked.get(name):
-                try:
-                    self._stored[name] = self._prepare_field(name, body)
-                except ValueError as error:
-                    raise Unpackable(type(self._actor).__qualname__, name, str(error)) from error
+                self._stored[name] = self.prepare_value(name, self._read(name), body, self.get_versions(name))
                 self._checked[name] = body
         return self._stored
+
+    def get_versions(self, name: str) -> tuple[bytes, bytes]:
+        """The stored form of a field as of the last ``prepare``, and the part of it that the class knows."""
+        return self._stored.get(name, b""), self._checked.get(name, b"")
+
+    def prepare_value(self, name: str, value: Any, body: bytes, earlier: tuple[bytes, bytes] | None) -> bytes:
+        """The stored form of a value, with the unknown data of its ``earlier`` versions. Raises ``Unpackable``."""
+        typed = self.types[name]
+        try:
+            check_read_back(self._codec, typed, value, *unwrap(body))
+        except ValueError as error:
+            raise Unpackable(type(self._actor).__qualname__, name, str(error)) from error
+        if earlier is not None and earlier[0] != earlier[1]:
+            body = keep_unknown_data(self._codec, typed, value, (*earlier, body))
+        return self._add_omitted_defaults(name, value, body) if typed.declared.has_omitted_defaults else body
 
     def hide_undeclared_defaults(self) -> EncodedFields:
         """``Notes.written`` for a change of the prepared fields: only the defaults of other classes stay hidden."""
@@ -100,15 +119,8 @@ class FieldCodec:
                     fields[name] = merged
         return {name: body for name, body in fields.items() if body != unwrap(self._stored[name])[0]}
 
-    def _prepare_field(self, name: str, body: bytes) -> bytes:
-        typed, value = self.types[name], getattr(self._actor, name)
-        check_read_back(self._codec, typed, value, *unwrap(body))
-        if self._stored.get(name) != self._checked.get(name):
-            body = keep_unknown_data(self._codec, typed, value, (self._stored[name], self._checked[name], body))
-        return self._add_omitted_defaults(name, body) if typed.declared.has_omitted_defaults else body
-
-    def _add_omitted_defaults(self, name: str, body: bytes) -> bytes:
-        typed, value, (plain, supplement) = self.types[name], getattr(self._actor, name), unwrap(body)
+    def _add_omitted_defaults(self, name: str, value: Any, body: bytes) -> bytes:
+        typed, (plain, supplement) = self.types[name], unwrap(body)
         data = self._codec.decode_value(plain)
         add_omitted_defaults(value, data)
         with suppress(ValueError, TypeError):

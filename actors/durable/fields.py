@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import inspect
-from typing import Annotated, Any, NamedTuple, get_origin
+from types import GenericAlias
+from typing import Annotated, Any, NamedTuple, get_args, get_origin
 
 from actors._core.accepted import read_annotated_types
 from actors.durable import DURABLE_MARKER
+from actors.durable.large.mapping import LargeDict
 from actors.durable.migrations.numbered import Step, find_steps
 from actors.encoding.annotations import evaluate_annotation, read_annotations
 
@@ -22,6 +24,8 @@ class DurableFields(NamedTuple):
     """The numbered migrations, in order."""
     number: int
     """The number of the states that the class stores."""
+    large: list[str]
+    """The fields that hold a ``LargeDict``. In ``types`` they are plain dicts."""
 
 
 def find_durable_fields(cls: type, root: type) -> DurableFields | None:
@@ -36,7 +40,9 @@ def find_durable_fields(cls: type, root: type) -> DurableFields | None:
         return None
     events = _find_event_types(cls)
     steps = find_steps(cls, has_events=events is not None)
-    return DurableFields(field_types, events, steps, steps[-1].number if steps else 0)
+    large = [name for name, type_ in field_types.items() if (get_origin(type_) or type_) is LargeDict]
+    field_types |= {name: GenericAlias(dict, get_args(field_types[name]) or (Any, Any)) for name in large}
+    return DurableFields(field_types, events, steps, steps[-1].number if steps else 0, large)
 
 
 def evaluate_field_annotation(cls: type, name: str, hint: Any) -> Any:

@@ -12,6 +12,7 @@ from typing import Any, Union, get_args, get_origin
 
 import msgspec
 
+from actors.durable.large.mapping import LargeDict
 from actors.durable.lookalikes import parse_method
 from actors.ref import name_of_key
 
@@ -53,7 +54,7 @@ def _build_empty_value(actor: Any, name: str, type_: Any) -> Any:
 def _is_constant_of_constructor(actor: Any, name: str, actor_name: str) -> bool:
     """Whether the field holds an empty collection, the actor's key, or a literal of the constructor."""
     value = getattr(actor, name)
-    if isinstance(value, list | dict | set) and not value:
+    if isinstance(value, list | dict | set | LargeDict) and not value:
         return True
     if isinstance(value, str) and name_of_key(value) == actor_name:
         return True

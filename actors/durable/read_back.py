@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from typing import Any
 
+import msgpack
+
 from actors.codec import Codec
 from actors.encoding.difference import Comparison, are_equal, find_type_change
 from actors.encoding.typed import TypedCodec
@@ -30,8 +32,19 @@ def check_read_back(codec: Codec, typed: TypedCodec, value: Any, plain: bytes, s
     count = typed.stored_count = typed.stored_count + 1
     if count <= TYPE_SAMPLE or not count % TYPE_INTERVAL or type(value) is not type(decoded):
         warn_about_type_change(typed, value, decoded)
-    if not typed.needs_supplement and b"\xff" in plain and _TIMESTAMP.search(plain):
+    if typed.declared.has_open_type and not typed.needs_supplement and _has_timestamp(plain):
         typed.check(value, plain, supplement)
+
+
+def _has_timestamp(plain: bytes) -> bool:
+    """The bytes of a number or a string can look like a timestamp, so a match is confirmed by a parser."""
+    if b"\xff" not in plain or not _TIMESTAMP.search(plain):
+        return False
+    try:
+        msgpack.unpackb(plain, max_ext_len=0, strict_map_key=False, use_list=False)
+    except (ValueError, TypeError):  # It has an extension type, or a key that is a map.
+        return True
+    return False
 
 
 def warn_about_type_change(typed: TypedCodec, value: Any, decoded: Any) -> None:

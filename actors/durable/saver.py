@@ -56,7 +56,7 @@ class StateSaver:
         self._journal: Journal = cell.system.journal
         self._lease = self._journal.lease
         self.handler: Callable[[Any], Awaitable[Any]] = cell.receive
-        self._state = ActorState(cell, self._key, actor, fields, self._create_reminders)
+        self._state = _choose_state_class(fields)(cell, self._key, actor, fields, self._create_reminders)
         self._mark: WakeupMark | None = None  # created on first use
         self._replies: Replies | None = None  # only if there are asks with IDs
         self.has_stashed = False  # set by ``Context.stash``
@@ -416,3 +416,11 @@ class StateSaver:
             system.answer_down(correlation, cell, Exit(CRASHED, f"its state was not saved: {failure}"))
         elif not system.asks.complete(correlation, status, body):
             system.dead_letters.publish(cell.path, frame, "late")
+
+
+def _choose_state_class(fields: DurableFields) -> type[ActorState]:
+    if not fields.large:
+        return ActorState
+    from actors.durable.large.state import LargeState  # needed only here
+
+    return LargeState

@@ -1,7 +1,7 @@
 """The stored state of one instance: its fields, events and reminders, and the changes that bring the store up to date.
 
-The store holds a snapshot and the events after it. Besides the application's events there are two of the library, so
-that an actor with many reminders need not rewrite all of them for each message.
+The store holds a snapshot and the events after it. Besides the application's events there are some of the library, so
+that an actor with many reminders or entries need not rewrite all of them for each message.
 """
 
 from __future__ import annotations
@@ -38,6 +38,8 @@ MAX_CHECKED_EVENTS = 16
 """A message that records more events is stored as a snapshot, which is cheaper than checking the fields each time."""
 FIELDS = "//fields"
 """The event that replaces the fields of the snapshot. All events of the application apply on top, also earlier ones."""
+CHANGES = "//changes"
+"""The event with the changed entries and fields of an actor that has a ``LargeDict``."""
 REPLIES, SNAPSHOT = "//replies", "//snapshot"
 """The events of the module ``replies``, which removes them before this module reads the state."""
 REPLY_EVENT_PREFIXES = tuple(b"\x92" + msgspec.msgpack.encode(name) for name in (REPLIES, SNAPSHOT))
@@ -69,6 +71,7 @@ class ActorState:
         self._snapshot_bytes = 0
         self._generated_fields: list[str] = []  # of a new actor: those whose initial value may not be constant
         self._has_stored_events = False  # of the application, at the start
+        self._has_notes = False  # at the start
         self._loaded = Loaded()
         self._initial_snapshot: bytes | None = None  # of a new actor with events, until it is stored with the first
 
@@ -85,13 +88,21 @@ class ActorState:
         snapshot = Snapshot() if stored.state is None else decode_snapshot(stored.state)
         reminders = _decode_reminders(snapshot.reminders) if snapshot.reminders else {}
         events: list[Event] = []
+        changes: list[msgspec.Raw] = []
         for name, raw in map(_decode_event, stored.events):
             if name == REMINDERS:
                 reminders |= _decode_reminders(raw)
             elif name == FIELDS:
-                snapshot = decode_snapshot(bytes(raw))
+                snapshot, changes = decode_snapshot(bytes(raw)), []
+            elif name == CHANGES:
+                changes.append(raw)
             else:
                 events.append(Event(name, bytes(raw)))
+        if changes:
+            from actors.durable.large.changes import apply_changes  # needed only here
+
+            apply_changes(snapshot, changes)
+        self._has_notes = snapshot.notes is not None
         if stored.state is None and not stored.events:
             self._prepare_new_state()
         else:
@@ -141,10 +152,13 @@ class ActorState:
             check_read_back(self._codec, typed, event, *split_any(body))
         except ValueError as error:
             raise Unpackable(type(event).__qualname__, "", str(error)) from error
+        self._apply_event(event, _encode((name, msgspec.Raw(body))))
+
+    def _apply_event(self, event: Any, stored: bytes) -> None:
         if not self._needs_snapshot:
             self._needs_snapshot = len(self._events) >= MAX_CHECKED_EVENTS or self._have_fields_changed()
         self._actor.apply(event)
-        self._events.append(_encode((name, msgspec.Raw(body))))
+        self._events.append(stored)
         if not self._needs_snapshot:
             self._expected_fields = self._field_codec.encode()
 

@@ -6,16 +6,19 @@ import dataclasses
 import types
 import zlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from datetime import datetime, time
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
 from enum import Enum
 from functools import cache
 from itertools import islice, permutations
 from typing import Annotated, Any, Literal, Union, get_args, get_origin, is_typeddict
+from uuid import UUID
 
 from actors.encoding.annotations import read_type_hints
-from actors.encoding.custom_types import Address, is_pydantic_model, is_record
+from actors.encoding.custom_types import SCALAR_TYPES, Address, is_pydantic_model, is_record
 
 UNION_TYPES = (Union, types.UnionType)
+_CLOSED_TYPES = SCALAR_TYPES | {date, timedelta, Decimal, UUID}
 MAX_TRIED_RENAMINGS = 720
 """Enough for any new names of the six classes of one annotation."""
 
@@ -33,6 +36,8 @@ class DeclaredClasses:
         """Whether ``unions`` may be needed."""
         self.needs_supplement = any(cls in (datetime, time) or is_pydantic_model(cls) for cls in classes)
         """Whether msgspec alone may lose a part of a value that fits the annotation."""
+        self.has_open_type = not _is_closed(annotation, set())
+        """Whether a value may have a part of any type, as under ``Any`` or in a bare ``list``."""
         is_message = type(annotation).__name__ == "MessageMeta"  # A message is decoded as its own class.
         records = [cls for cls in classes if is_record(cls) and not (is_message and cls is annotation)]
         self.has_subclassed_record = any(map(type.__subclasses__, records))
@@ -66,6 +71,20 @@ class DeclaredClasses:
         """Include the subclasses that were defined meanwhile. Of two classes with one name, the annotated one wins."""
         hints = [*iter_hints(self._annotation, with_subclasses=True), *iter_hints(self._annotation)]
         self._by_name = {format_class_name(hint): hint for hint in hints if isinstance(hint, type)}
+
+
+def _is_closed(hint: Any, visited: set[type]) -> bool:
+    """Whether each part of a value of ``hint`` has a declared type. False where that is not obvious."""
+    origin, arguments = get_origin(hint), get_args(hint)
+    if origin is not None:
+        members = arguments[:1] if origin is Annotated else () if origin is Literal else arguments
+        return bool(arguments) and all(member is ... or _is_closed(member, visited) for member in members)
+    if not isinstance(hint, type):
+        return False
+    if hint in _CLOSED_TYPES or hint in visited or issubclass(hint, Enum):
+        return True
+    visited.add(hint)
+    return is_record(hint) and all(_is_closed(member, visited) for member in _list_member_types(hint))
 
 
 def _list_defaults(cls: Any) -> list[dataclasses.Field[Any]]:

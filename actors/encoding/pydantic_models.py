@@ -34,7 +34,6 @@ from pydantic import (
     WrapValidator,
 )
 
-from actors.encoding.custom_types import decode_stored_value
 from actors.encoding.supplement import CLASS_KEY, UNSET_KEY
 
 VALIDATOR_ERRORS = ("value_error", "assertion_error", "datetime_future", "date_future")
@@ -92,9 +91,9 @@ def load_stored_model(cls: type[BaseModel], data: Any, decode_custom: Callable[[
     return model
 
 
-def load_private_attribute(cls: type[BaseModel], name: str, data: Any) -> Any:
+def load_private_attribute(cls: type[BaseModel], name: str, data: Any, decode_custom: Callable[[Any, Any], Any]) -> Any:
     """Convert ``data`` to the annotated type of a private attribute. Raises ``msgspec.ValidationError``."""
-    return _load_field(get_type_hints(cls).get(name, Any), data, decode_stored_value)
+    return _load_field(get_type_hints(cls).get(name, Any), data, decode_custom)
 
 
 def _load_field(annotation: Any, data: Any, decode_custom: Callable[[Any, Any], Any]) -> Any:

@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from actors.encoding.custom_types import is_pydantic_model
+from actors.encoding.custom_types import decode_stored_value, is_pydantic_model
 from actors.encoding.declared import DeclaredClasses
 from actors.encoding.exact import ExactReader, Inexact, ModelData
 from actors.encoding.records import pair_records
@@ -66,7 +66,7 @@ class UnlistedValues:
 
         with suppress(KeyError, Inexact):
             return ExactReader(typed.declared).read(self._private_forms[name, self._formats.encode(data)])
-        return load_private_attribute(cls, name, data)
+        return load_private_attribute(cls, name, data, decode_stored_value)
 
 
 def _convert_to_plain(form: Any) -> Any:

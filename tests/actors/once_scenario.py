@@ -10,7 +10,7 @@ import asyncio
 import random
 from contextlib import AsyncExitStack
 
-from actors import Actor, ActorError, Ask, Durable, Keyed, Refused, child, unlimited
+from actors import Actor, ActorError, Ask, Durable, Keyed, LargeDict, Refused, child, unlimited
 from tests.actors.power_cut_scenarios import KEYS
 from tests.actors.scene import FAST, Scene
 from tests.actors.shared_key_scenario import SYSTEMS, SharedStoreCluster
@@ -55,13 +55,31 @@ class Register(Actor):
         return position, bytes(400)
 
 
+class LargeRegister(Register):
+    """Lists its numbers from a mapping, in which a lost or repeated change of an entry would show."""
+
+    positions: Durable[LargeDict[int, list[int]]]
+
+    async def receive(self, message: Enter | ListNumbers) -> object:
+        if isinstance(message, ListNumbers):
+            entries = sorted((position, number) for number, found in self.positions.items() for position in found)
+            return [number for _, number in entries]
+        return await super().receive(message)
+
+    async def _enter(self, message: Enter) -> tuple[int, bytes]:
+        self.positions.setdefault(message.number, []).append(len(self.numbers))
+        return await super()._enter(message)
+
+
 async def check_asks_take_effect_once(scene: Scene) -> None:
     """Runs for every third seed."""
     if scene.seed % 3 != 1:
         return
     cluster, rng, outcomes = SharedStoreCluster(scene), scene.chance("ids"), {}
     behaviours = ("", "crash", "refuse", *rng.choice(((), ("later", "commit"))))
-    spec = Keyed(child(Register, set(), backoff=FAST), cluster.idle_seconds, unlimited)
+    spec = Keyed(
+        child(LargeRegister if scene.seed % 2 else Register, set(), backoff=FAST), cluster.idle_seconds, unlimited
+    )
 
     async def run_client(first: int) -> None:
         for number in range(first, first + ASKS):

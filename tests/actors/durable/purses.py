@@ -66,3 +66,23 @@ def define_first(convert, *, defaults=False):
 async def show(store, cls, amount=0):
     async with System(store=store) as system:
         return await (await system.spawn(cls, name="ann")).ask(Add(amount), 60.0)
+
+
+class Visit(Ask[None]):
+    pass
+
+
+async def load(store, annotation, initial=None, *, name="value", **members):
+    """The field of a class with that annotation. A new actor stores ``initial``."""
+    values = []
+
+    async def receive(self, message: Visit) -> None:
+        if initial is not None:
+            setattr(self, name, initial)
+        values.append(getattr(self, name))
+
+    annotations = {name: Durable[annotation | None]}
+    cls = type("Holder", (Actor,), {"__annotations__": annotations, "receive": receive, **members})
+    async with System(store=store) as system:
+        await (await system.spawn(cls, name="ann")).ask(Visit(), 60.0)
+    return values[0]

@@ -13,8 +13,7 @@ from pydantic import BaseModel, Field, PrivateAttr, SecretStr
 
 from actors import StartFailed, migration
 from actors.testing import MemoryStore
-from tests.actors.durable.purses import define_class, show
-from tests.actors.durable.test_stored_records import load
+from tests.actors.durable.purses import define_class, load, show
 
 PARIS = datetime(2030, 7, 1, 12, tzinfo=ZoneInfo("Europe/Paris"))
 

@@ -13,34 +13,13 @@ import msgspec
 import pydantic
 import pytest
 
-from actors import Actor, Ask, Durable, StartFailed, System, migration
+from actors import StartFailed, migration
 from actors.durable.store import Change
 from actors.testing import MemoryStore
-from tests.actors.durable.purses import CoinEvents, Coins, define_class, show
+from tests.actors.durable.purses import CoinEvents, Coins, define_class, load, show
 
 PARIS = datetime(2020, 1, 1, tzinfo=ZoneInfo("Europe/Paris"))
 Hashed = Annotated[str, pydantic.AfterValidator(lambda word: f"digest({word})")]
-
-
-class Visit(Ask[None]):
-    pass
-
-
-async def load(store, annotation, initial=None, *, name="value", **members):
-    """The field of a class with that annotation. A new actor stores ``initial``."""
-    values = []
-
-    async def receive(self, message: Visit) -> None:
-        if initial is not None:
-            setattr(self, name, initial)
-        values.append(getattr(self, name))
-
-    cls = type(
-        "Holder", (Actor,), {"__annotations__": {name: Durable[annotation | None]}, "receive": receive, **members}
-    )
-    async with System(store=store) as system:
-        await (await system.spawn(cls, name="ann")).ask(Visit(), 60.0)
-    return values[0]
 
 
 def define_member(name="Member", **fields):

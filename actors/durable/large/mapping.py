@@ -1,0 +1,74 @@
+"""The mapping that a field of the type ``LargeDict`` holds."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
+from typing import Any, TypeVar
+
+from actors.encoding.custom_types import SCALAR_TYPES
+
+K = TypeVar("K")
+V = TypeVar("V")
+
+CHANGED = b""
+"""Differs from the encoding of every entry."""
+
+
+class LargeDict(MutableMapping[K, V]):
+    """The type of a durable field with many entries, as in ``ledger: Durable[LargeDict[str, Entry]]``.
+
+    It keeps its entries in memory and in order, as a ``dict`` does. A message pays only for the entries that it reads
+    or changes, and may change a value in place. To send all entries, write ``dict(self.ledger)``.
+    """
+
+    __slots__ = ("_data", "_encode_entry", "_keys", "_removed", "_watched")
+
+    def __init__(self, entries: Mapping[K, V] | Iterable[tuple[K, V]] = (), /) -> None:
+        self._data = dict(entries)
+        self._keys: dict[K, K] | None = None  # only if equal keys can have different encodings
+        self._watched: dict[K, bytes] = {}  # the entries that may change, as they were last stored
+        self._removed: list[K] = []
+        self._encode_entry: Callable[[K, V], bytes] | None = None  # None unless the mapping is a durable field
+
+    def __getitem__(self, key: K) -> V:
+        value = self._data[key]
+        if type(value) not in SCALAR_TYPES and self._encode_entry is not None and key not in self._watched:
+            key = key if self._keys is None else self._keys[key]
+            self._watched[key] = self._encode_entry(key, value)
+        return value
+
+    def __setitem__(self, key: K, value: V) -> None:
+        self._data[key] = value
+        if self._encode_entry is not None:
+            self._watched.setdefault(key if self._keys is None else self._keys.setdefault(key, key), CHANGED)
+
+    def __delitem__(self, key: K) -> None:
+        del self._data[key]
+        if self._encode_entry is not None:
+            self._watched.pop(key, None)
+            self._removed.append(key if self._keys is None else self._keys.pop(key))
+
+    def __contains__(self, key: object) -> bool:
+        return key in self._data
+
+    def __iter__(self) -> Iterator[K]:
+        return iter(self._data)
+
+    def __reversed__(self) -> Iterator[K]:
+        return reversed(self._data)
+
+    def __len__(self) -> int:
+        return len(self._data)
+
+    def __repr__(self) -> str:
+        return f"LargeDict({self._data!r})"
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return LargeDict, (dict(self),)
+
+    def popitem(self) -> tuple[K, V]:
+        """Remove and return the newest entry."""
+        key, value = self._data.popitem()
+        self._data[key] = value
+        del self[key]
+        return key, value

@@ -1,0 +1,67 @@
+"""Finds out whether the application can still change a value without looking it up again.
+
+A handler may keep a value, or a list inside it, in a variable across ``commit``, or in an attribute across messages.
+Such a reference shows in the reference count of that part.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import deque
+from collections.abc import Iterable
+from gc import get_referents
+from typing import Any
+
+from actors.encoding.custom_types import SCALAR_TYPES, find_registered_base, is_pydantic_model, list_record_fields
+
+
+def is_exposed(container: dict[Any, Any], key: Any) -> bool:
+    """Whether anything besides ``container`` leads to a mutable part of its value at ``key``."""
+    parts = [(container[key], False)]
+    while parts:
+        is_shared = _count_references(parts[-1]) > _UNSHARED
+        part, has_shared_parent = parts.pop()
+        is_mutable, members = _describe(part)
+        is_shared |= has_shared_parent
+        if is_mutable and is_shared:
+            return True
+        parts += [(member, is_shared) for member in members if type(member) not in SCALAR_TYPES]
+        del members
+    return False
+
+
+def is_shared(holder: Any, attribute: str) -> bool:
+    """Whether anything else refers to the object in an attribute of ``holder``."""
+    return _count_references((getattr(holder, attribute),)) > _UNSHARED
+
+
+def _count_references(box: tuple[Any, ...]) -> int:
+    return sys.getrefcount(box[0])
+
+
+def _measure_unshared() -> int:
+    """The count for an object with one owner, which depends on the version of Python."""
+    owner = [object()]
+    return _count_references((owner[0],))
+
+
+_UNSHARED = _measure_unshared()
+
+
+def _describe(part: Any) -> tuple[bool, Iterable[Any]]:
+    """Whether ``part`` itself can change, and its members."""
+    cls: Any = type(part)
+    if isinstance(part, dict):
+        return True, part.values()
+    if isinstance(part, list | set | deque | tuple | frozenset):
+        return not isinstance(part, tuple | frozenset), part
+    if is_pydantic_model(cls):
+        is_frozen = cls.model_config.get("frozen") and not cls.__private_attributes__
+        return not is_frozen, [*vars(part).values(), part.__pydantic_extra__, part.__pydantic_private__]
+    if find_registered_base(cls) is not None:
+        is_value = cls.__hash__ not in (None, object.__hash__)
+        return not is_value, [] if is_value else [item for item in get_referents(part) if item is not cls]
+    if (names := list_record_fields(cls)) is None:
+        return cls.__hash__ is None, ()
+    options = getattr(cls, "__struct_config__", None) or getattr(cls, "__dataclass_params__", None)
+    return not (options and options.frozen), [getattr(part, name, None) for name in names]

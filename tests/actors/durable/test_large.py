@@ -1,0 +1,330 @@
+"""A ``LargeDict`` keeps every guarantee of a durable ``dict``, and a message pays only for the entries that it uses."""
+
+import asyncio
+import copy
+import random
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import datetime
+from decimal import Decimal
+from zoneinfo import ZoneInfo
+
+import msgspec
+import pydantic
+import pytest
+
+from actors import Actor, Ask, Backoff, Down, Durable, LargeDict, StartFailed, System, Tell, migration, unlimited
+from actors.testing import MemoryStore
+from tests.e2e.releases import CURRENT_TREE, extract_release, run_python
+
+PARIS = datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Paris"))
+
+
+class Act(Ask[None]):
+    number: int
+
+
+class Ring(Tell):
+    pass
+
+
+class Entry(msgspec.Struct, gc=False):
+    amount: int = 0
+    notes: list[int] = []
+
+
+class CountingStore(MemoryStore):
+    written = 0
+
+    async def commit(self, changes):
+        self.written += sum(len(change.state or b"") + sum(map(len, change.events)) for change in changes)
+        await super().commit(changes)
+
+
+def define_class(annotation=LargeDict[int, Entry], **members):
+    """Its actors call the function that ``Act`` names by its position."""
+
+    async def receive(self, message: Act | Ring):
+        if isinstance(message, Act) and asyncio.iscoroutine(result := self.actions[message.number](self)):
+            await result
+
+    annotations = {"entries": Durable[annotation], "count": Durable[int]}
+    return type("Ledger", (Actor,), {"__annotations__": annotations, "actions": [], "receive": receive, **members})
+
+
+async def act(ref, cls, action, **options):
+    cls.actions.append(action)
+    await ref.ask(Act(len(cls.actions) - 1), 60.0, **options)
+
+
+async def run(store, *actions, cls=None):
+    """Start an instance, perform ``actions``, and return a copy of the entries."""
+    cls, shown = cls or define_class(), []
+    async with System(store=store) as system:
+        ledger = await system.spawn(cls, name="ledger")
+        for action in (*actions, lambda actor: shown.append(copy.deepcopy(dict(actor.entries)))):
+            await act(ledger, cls, action)
+    return shown[0]
+
+
+def fill(count):
+    return lambda actor: actor.entries.update({key: Entry(key) for key in range(count)})
+
+
+async def compare_with_dict(store, seed, steps):
+    """Random changes, repeats, crashes and restarts, as a ``LargeDict`` or a ``dict``."""
+    chance, model, count = random.Random(seed), {}, 0
+
+    def change(entries, kind, key):
+        if kind == "set":
+            entries[key] = Entry(key, list(range(key * 9)))
+        elif kind == "append" and key in entries:
+            entries[key].notes.append(key)
+        elif kind == "remove":
+            entries.pop(key, None)
+        elif kind == "pop" and entries:
+            entries.popitem()
+        elif kind == "all":
+            for entry in entries.values():
+                entry.amount += 1
+
+    for _ in range(4):
+        cls = define_class(chance.choice([LargeDict[int, Entry]] * 3 + [dict[int, Entry]]))
+        async with System(store=store, intensity=unlimited) as system:
+            ledger = await system.spawn(cls, name=f"ledger{seed}", backoff=Backoff(0.001, 0.001))
+            for _ in range(steps):
+                kinds = chance.choices(
+                    ["set", "append", "remove", "pop", "all"], [6, 4, 3, 1, 1], k=chance.randrange(4)
+                )
+                changes, crashes = [(kind, chance.randrange(90)) for kind in kinds], chance.random() < 0.1
+                counts, reminds, shown = chance.random() < 0.3, chance.random() < 0.1, []
+
+                def action(actor, options=(changes, crashes, counts, reminds, shown)):
+                    changes, crashes, counts, reminds, shown = options
+                    entries = getattr(actor.entries, "_data", actor.entries)  # A lookup would help the mapping.
+                    shown.append((copy.deepcopy(list(entries.items())), actor.count))
+                    for kind, key in changes:
+                        change(actor.entries, kind, key)
+                    actor.count += counts
+                    if reminds:
+                        actor.context.remind("ring", 1e6, Ring())
+                    if crashes:
+                        raise RuntimeError("told to crash")
+
+                with suppress(Down):
+                    await act(ledger, cls, action, id=chance.choice([None, f"{chance.random()}"]))
+                assert shown == [(list(model.items()), count)], f"seed {seed}"
+                for kind, key in () if crashes else changes:
+                    change(model, kind, key)
+                count += counts and not crashes
+
+
+@pytest.mark.parametrize("seed", range(3))
+async def test_random_changes_and_crashes_match_a_dict(seed):
+    """SEMANTICS 22.28"""
+    await compare_with_dict(MemoryStore(), seed, 40)
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_random_changes_and_crashes_match_a_dict_on_the_real_stores(real_store):
+    await compare_with_dict(real_store, 0, 25)
+
+
+async def test_a_message_encodes_and_writes_only_what_it_uses(monkeypatch):
+    """SEMANTICS 22.28"""
+    store, cls, sizes = CountingStore(), define_class(), []
+    await run(store, fill(1000))
+    async with System(store=store) as system:
+        ledger = await system.spawn(cls, name="ledger")
+        encode, store.written = system.codec.encode_raw, 0
+        await act(ledger, cls, lambda actor: actor.entries[3])
+        assert store.written == 0
+        monkeypatch.setattr(system.codec, "encode_raw", lambda value: sizes.append(len(encode(value))) or encode(value))
+        await act(ledger, cls, lambda actor: actor.entries[4].notes.append(1))
+        await act(ledger, cls, lambda actor: setattr(actor, "count", 1))
+        await act(ledger, cls, lambda actor: actor.entries.pop(5))
+    assert store.written < 200
+    assert max(sizes) < 100
+    assert (await run(store))[4] == Entry(4, [1])
+
+
+@dataclass(frozen=True)
+class Frozen:
+    notes: list[int] = field(default_factory=list)
+
+
+class Model(pydantic.BaseModel):
+    notes: list[int] = []
+    secret: str = pydantic.Field("", exclude=True)
+    at: datetime | None = None
+
+
+@pytest.mark.parametrize("cls", [Entry, Frozen, Model])
+@pytest.mark.parametrize("keeps_list", [False, True])
+@pytest.mark.parametrize("is_loaded", [False, True])
+async def test_a_value_that_the_actor_has_kept_is_saved_when_it_changes(cls, keeps_list, is_loaded):
+    """SEMANTICS 22.28"""
+
+    def keep(actor):
+        entry = actor.entries.setdefault(1, cls())
+        actor.kept = entry.notes if keeps_list else entry
+
+    def append(actor):
+        (actor.kept if keeps_list else actor.kept.notes).append(7)
+
+    store, ledger = MemoryStore(), define_class(LargeDict[int, cls])
+    await run(store, lambda actor: actor.entries.update({int(is_loaded): cls()}), cls=ledger)
+    async with System(store=store) as system:
+        ref = await system.spawn(ledger, name="ledger")
+        for action in (keep, id, append, id, append):
+            await act(ref, ledger, action)
+    assert (await run(store, cls=ledger))[1].notes == [7, 7]
+
+
+@pytest.mark.parametrize("cls", [Entry, Frozen, Model])
+async def test_a_value_that_nobody_has_kept_is_no_longer_examined(cls):
+    counts = []
+
+    def read_all(actor):
+        list(actor.entries.values())
+
+    actions = [lambda actor: actor.entries.update({key: cls() for key in range(5)}), read_all]
+    await run(
+        MemoryStore(),
+        *actions,
+        lambda actor: counts.append(len(actor.entries._watched)),
+        cls=define_class(LargeDict[int, cls]),
+    )
+    assert counts == [0]
+
+
+async def test_a_change_after_a_commit_in_the_same_handler_is_saved():
+    async def change_twice(actor):
+        notes = actor.entries[1].notes
+        notes.append(1)
+        await actor.context.commit()
+        notes.append(2)
+
+    store = MemoryStore()
+    async with System(store=store) as system:
+        ref = await system.spawn(cls := define_class(), name="ledger")
+        for action in (fill(3), change_twice):
+            await act(ref, cls, action)
+    assert (await run(store))[1].notes == [1, 2]
+
+
+async def test_a_dict_that_is_assigned_stays_the_field_while_the_actor_has_it():
+    def assign(actor):
+        actor.entries = actor.kept = {1: Entry()}
+
+    store = MemoryStore()
+    async with System(store=store) as system:
+        ref = await system.spawn(cls := define_class(), name="ledger")
+        for action in (fill(3), assign, lambda actor: actor.kept.update({2: Entry(2)})):
+            await act(ref, cls, action)
+    assert await run(store) == {1: Entry(), 2: Entry(2)}
+
+
+async def test_models_keep_their_exact_values():
+    store, cls = MemoryStore(), define_class(LargeDict[str, Model])
+    actions = [lambda actor, key=key: actor.entries.update({key: Model(secret=key, at=PARIS)}) for key in "abc"]
+    await run(store, *actions, lambda actor: actor.entries.pop("a"), cls=cls)
+    await run(store, lambda actor: setattr(actor.entries["c"], "secret", "new"), cls=cls)
+    shown = await run(store, cls=cls)
+    assert [(entry.secret, str(entry.at.tzinfo)) for entry in shown.values()] == [
+        ("b", "Europe/Paris"),
+        ("new", "Europe/Paris"),
+    ]
+
+
+async def test_equal_keys_with_different_encodings_are_one_key():
+    store, cls = MemoryStore(), define_class(LargeDict[Decimal, int])
+    await run(store, lambda actor: actor.entries.update({Decimal("1.5"): 1, Decimal(2): 2}), cls=cls)
+    await run(
+        store,
+        lambda actor: actor.entries.update({Decimal("2.0"): 3}),
+        lambda actor: actor.entries.pop(Decimal("1.50")),
+        cls=cls,
+    )
+    assert repr(await run(store, cls=cls)) == "{Decimal('2'): 3}"
+
+
+async def test_a_value_that_would_not_be_read_back_is_refused():
+    store = MemoryStore()
+    await run(store, fill(2))
+    with pytest.raises(Down, match=r"Ledger\.entries cannot be packed"):
+        await run(store, lambda actor: setattr(actor.entries[1], "amount", "many"))
+    assert await run(store) == {0: Entry(0), 1: Entry(1)}
+
+
+async def test_an_entry_keeps_the_fields_that_its_class_does_not_know():
+    """SEMANTICS 22.14"""
+    store, older = MemoryStore(), define_class(LargeDict[int, msgspec.defstruct("Entry", [("amount", int)])])
+    await run(store, fill(2), lambda actor: actor.entries[1].notes.append(7))
+    await run(store, lambda actor: setattr(actor.entries[1], "amount", 5), cls=older)
+    assert (await run(store))[1] == Entry(5, [7])
+
+
+async def test_a_migration_gets_a_plain_dict_with_every_change():
+    store, received = MemoryStore(), []
+    await run(store, fill(2), lambda actor: actor.entries.pop(0), lambda actor: actor.entries[1].notes.append(7))
+    step = migration(1, defaults=True)(lambda _, saved: received.append(saved["entries"]) or saved)
+    assert await run(store, cls=define_class(step=step)) == {1: Entry(1, [7])}
+    assert received == [{1: {"amount": 1, "notes": [7]}}]
+
+
+async def test_recorded_events_take_effect_once():
+    def apply(self, event: Entry):
+        self.entries.setdefault(0, Entry()).amount += event.amount
+
+    store = MemoryStore()
+    for annotation in (dict, LargeDict, LargeDict, dict, LargeDict):
+        cls = define_class(annotation[int, Entry], apply=apply)
+        shown = await run(store, *[lambda actor: actor.context.record(Entry(1))] * 2, cls=cls)
+    assert shown == {0: Entry(10)}
+
+
+async def test_reading_a_new_actor_stores_nothing():
+    await run(store := MemoryStore())
+    assert not await store.scan("")
+
+
+async def test_the_appended_changes_never_outgrow_a_snapshot():
+    store = MemoryStore()
+    await run(store, *[lambda actor: actor.entries.update({0: Entry(notes=[2**60] * 999)})] * 50)
+    assert sum(map(len, (await store.load(["ledger"]))[0].events)) < 80_000
+
+
+async def test_a_large_dict_inside_another_type_is_refused():
+    with pytest.raises(StartFailed, match="cannot be packed"):
+        await run(MemoryStore(), cls=define_class(list[LargeDict[int, int]], entries=[LargeDict()]))
+
+
+RELEASED_PROGRAM = f"""
+import asyncio, logging, sys
+sys.path.append({str(CURRENT_TREE)!r})
+logging.disable()
+from actors import StartFailed
+from tests.actors.durable.purses import define_class, show
+cls = define_class(dict(entries=dict[int, dict], count=int), entries={{1: dict(amount=1)}})
+try:
+    print(asyncio.run(show(sys.argv[1], cls, 1))["count"])
+except StartFailed:
+    print("refused")
+"""
+
+
+@pytest.mark.slow
+async def test_a_dict_of_the_last_release_becomes_a_large_dict_whose_changes_that_release_refuses(tmp_path):
+    """SEMANTICS 22.9"""
+    release, path = extract_release("1f2faf91", tmp_path), tmp_path / "state.db"
+    assert run_python(release, "-c", RELEASED_PROGRAM, path) == "1\n"
+    cls = define_class()
+    for action in (fill(3), lambda actor: actor.entries.pop(2)):
+        async with System(store=path) as system:
+            ledger = await system.spawn(cls, name="ann")
+            await act(ledger, cls, id)
+            await act(ledger, cls, action)
+            assert system.cell_of(ledger).actor.entries[1] == Entry(1)
+    assert run_python(release, "-c", RELEASED_PROGRAM, path) == "refused\n"
