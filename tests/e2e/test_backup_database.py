@@ -1,5 +1,6 @@
 """An ordinary user backs up and restores PostgreSQL, whose files belong to another user, as the guide describes."""
 
+import os
 import subprocess
 import tarfile
 from io import BytesIO
@@ -9,12 +10,20 @@ import pytest
 
 from tests.cli.backup.left_out import list_unknown_entries
 from tests.e2e.binaries import needs_program, skip_unavailable
+from tests.e2e.daemon import CommandFailed
 from tests.e2e.images import IMAGE
+from tests.e2e.ordinary import UID
 from tests.e2e.releases import RELEASES, extract_release
 from tests.e2e.workloads import deployment
 from tests.laptop.machine import start_laptop
 
-pytestmark = [pytest.mark.e2e, pytest.mark.nightly, needs_program("podman"), needs_program("dockerd")]
+pytestmark = [
+    pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user"),
+    pytest.mark.e2e,
+    pytest.mark.nightly,
+    needs_program("podman"),
+    needs_program("dockerd"),
+]
 
 POSTGRES_ID = 999
 START = """
@@ -96,7 +105,17 @@ def test_a_database_has_every_row_after_each_kind_of_restore(engine):
 
         laptop.run("podium reset --yes; podium backup restore backups/*.tar.gz")
         check_and_damage()
+        with pytest.raises(CommandFailed, match="--force moves the volumes"):
+            laptop.run("podium backup restore --volumes-only backups/*.tar.gz")
+        assert list_unknown_entries(laptop.data_dir) == []
+        assert not list(laptop.data_dir.glob("*.part"))
         laptop.run("podium backup restore --force --volumes-only backups/*.tar.gz")
+        check_and_damage()
+        other_disk = f"/run/user/{UID}/claims"  # ``mv`` has to copy between the two file systems.
+        laptop.run(f"mkdir {other_disk}; mv .podium/claims .podium/old; ln -s {other_disk} .podium/claims")
+        laptop.system.run(f"rm -r {laptop.data_dir}/old")
+        for _ in range(2):
+            laptop.run("podium backup restore --force --volumes-only backups/*.tar.gz")
         check_and_damage()
         run_as_root(laptop, "backup restore --force backups/*.tar.gz")
         check_and_damage()

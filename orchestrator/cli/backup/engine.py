@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import shutil
 import sys
-import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -20,6 +20,7 @@ from orchestrator.cli.backup.attributes import FileAttributes, IdMaps, read_id_m
 from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.backup.packing import CHUNK_BYTES
 from orchestrator.cluster.nodes.engines import check_docker
+from orchestrator.daemon.datadir import BACKUP_SCRATCH
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect
 from orchestrator.kubelet.runtime.docker.podman import start_podman
 from orchestrator.kubelet.runtime.docker.tool import SYSTEM_DIRECTORIES, bind_mount, locate_python, run_tool
@@ -119,6 +120,11 @@ class VolumeEngine:
 
 @contextmanager
 def _create_scratch(data_dir: Path) -> Iterator[Path]:
-    """A directory that the engine sees. An engine can have a ``/tmp`` of its own."""
-    with tempfile.TemporaryDirectory(prefix=".backup-", dir=data_dir) as scratch:
-        yield Path(scratch).resolve()
+    """A directory that the engine sees, which can have a ``/tmp`` of its own. The caller has locked ``data_dir``."""
+    scratch = data_dir.resolve() / BACKUP_SCRATCH
+    shutil.rmtree(scratch, ignore_errors=True)
+    scratch.mkdir(0o700)
+    try:
+        yield scratch
+    finally:
+        shutil.rmtree(scratch, ignore_errors=True)

@@ -7,8 +7,10 @@ keep the owners that containers saw, or the restore fails.
 from __future__ import annotations
 
 import os
+import pwd
 import shutil
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.cli.backup.attributes import FileAttributes, apply_attributes, find_machine_id, translate_owners
@@ -17,7 +19,7 @@ from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.backup.manifest import Manifest
 from orchestrator.cli.backup.unpacking import ExtractedVolumes
 from orchestrator.cluster.nodes.engines import check_docker
-from orchestrator.cluster.owner_labels import PODMAN_MARKER
+from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, PODMAN_MARKER
 from orchestrator.daemon.runtime_choice import read_last_runtime
 from orchestrator.kubelet.runtime.docker.podman import may_use_podman
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
@@ -27,9 +29,19 @@ Owner = tuple[int, int]
 
 
 def find_other_owner(data_dir: Path) -> Owner | None:
-    """If root restores into the directory of a user, that user. A new directory belongs to the owner of its parent."""
-    status = next(path for path in (data_dir, *data_dir.parents) if path.exists()).stat()
-    return (status.st_uid, status.st_gid) if os.geteuid() == 0 and status.st_uid != 0 else None
+    """If root restores into the directory of a user, that user.
+
+    A new directory belongs to the owner of its parent, unless it lies outside that user's home directory.
+    """
+    existing = next(path for path in (data_dir, *data_dir.parents) if path.exists())
+    status = existing.stat()
+    if os.geteuid() != 0 or status.st_uid == 0:
+        return None
+    with suppress(KeyError):  # A user need not have an account.
+        home = Path(pwd.getpwuid(status.st_uid).pw_dir)
+        if existing != data_dir and not existing.resolve().is_relative_to(home.resolve()):
+            return None
+    return status.st_uid, status.st_gid
 
 
 def give_to_owner(paths: Iterable[Path], owner: Owner | None) -> None:
@@ -55,7 +67,7 @@ def choose_podman(staging: Path, data_dir: Path) -> bool:
     """
     if read_last_runtime(staging) != "docker" or not shutil.which("podman"):
         return False
-    if read_last_runtime(data_dir) == "docker":
+    if any(data_dir.glob(f"nodes/*/{CONTAINERS_DIRECTORY}")):  # The images are in the engine that has run here.
         return (data_dir / PODMAN_MARKER).exists()
     return (staging / PODMAN_MARKER).exists() or (may_use_podman() and check_docker() is not None)
 

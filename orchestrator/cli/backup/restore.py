@@ -43,7 +43,7 @@ from orchestrator.cli.backup.volumes import (
     move_directories,
     remove_extracted_files,
 )
-from orchestrator.cli.clusters.files import CLUSTER_FILES, KIND_SETTINGS_FILE, check_not_partly_deleted
+from orchestrator.cli.clusters.files import CLUSTER_FILES, KIND_SETTINGS_FILE, check_not_partly_deleted, check_readable
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.store.gateway import is_store_running
 from orchestrator.client.nodes.incarnation import RESTORE
@@ -118,6 +118,7 @@ def restore_backup(
         find_other_owner(data_dir),
         [path for path in (data_dir, *data_dir.parents) if not path.exists()],
     )
+    check_readable("podium backup restore", data_dir)
     create_private_directory(data_dir)
     give_to_owner(new_folders, owner)
     with lock_data_dir(data_dir):
@@ -146,6 +147,8 @@ def restore_backup(
     store_keys = load_settings(inspect_data_dir(data_dir)).store_key_file
     if store_keys and store_keys.is_relative_to(data_dir):
         notes.append(f"the key of the Secrets is now in {store_keys}; move it elsewhere, and update encryptionKeys")
+    if owner is not None:
+        notes.append(f"the cluster belongs to the user {owner[0]}, like its directory; start it as that user")
     if not manifest.volumes:
         notes.append(f"the backup has no volumes; a pod starts only if its volume is in {data_dir / CLAIMS_DIRECTORY}")
     timestamp = datetime.fromtimestamp(manifest.created, UTC)

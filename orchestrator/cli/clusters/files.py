@@ -26,7 +26,7 @@ CLUSTER_FILES = (
     *(datadir.RESTORE_STAGING, datadir.RESTORE_MARKER, datadir.RESTORED_SETTINGS, datadir.LAST_BACKUP_FILE),
     *(NODE_NAMES_FILE, "cluster-range", "misplaced-objects", encryption_key.RECORD_FILE),
     *(datadir.MEMBER_FILE, datadir.PROCESS_FILE, datadir.REMOVED_STORE, RECORD_FILE),
-    *(datadir.STOP_MARKER, datadir.LAST_RUN_FILE),
+    *(datadir.STOP_MARKER, datadir.LAST_RUN_FILE, datadir.BACKUP_SCRATCH),
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
     *(KIND_SETTINGS_FILE, KIND_NAME_FILE, PODMAN_MARKER),
 )

@@ -9,7 +9,7 @@ REWRITTEN = ("store", "options.json", "restored-settings", "claims")
 REASONS = {
     "describes a process or a command of this machine": (
         *("daemon.json", "process.json", "shutdown", "last-run", "last-backup", "daemon.log*", "history"),
-        *("down.incomplete", "restore.part", "restore.incomplete"),
+        *("down.incomplete", "backup.part", "restore.part", "restore.incomplete"),
     ),
     "describes this machine's pods, kernel rules and network container": (
         *("nodes", "pods", "volumes", "nftables", "network/router.json", "network/socket", "network/nftables"),

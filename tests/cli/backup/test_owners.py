@@ -46,6 +46,15 @@ def test_root_restores_for_the_owner_of_the_directory(podium, original, user, tm
 
 
 @needs_root
+def test_an_account_gets_no_keys_in_a_new_directory_outside_its_home(podium, original, tmp_path):  # noqa: F811
+    podium("backup", "create", tmp_path / "archive", "--data-dir", original)
+    (tmp_path / "shared").mkdir()
+    shutil.chown(tmp_path / "shared", "nobody")
+    podium("backup", "restore", tmp_path / "archive", "--data-dir", tmp_path / "shared/new")
+    assert (tmp_path / "shared/new/pki/ca.key").stat().st_uid == 0
+
+
+@needs_root
 def test_a_restore_that_cannot_keep_an_owner_fails_and_changes_nothing(podium, original, user):  # noqa: F811
     os.chown(original / "claims/data/file", 999, 999)
     podium("backup", "create", user.home / "archive", "--volumes", "--data-dir", original)
