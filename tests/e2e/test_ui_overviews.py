@@ -348,7 +348,7 @@ def test_create_names_the_object_that_fails_and_continues_after_a_correction(pag
     show_screen(page, "?ns=default")
     page.get_by_role("link", name="Create", exact=True).click()
     submit_manifests(page, "kind: ConfigMap\ndata:\n\tcolour: blue")
-    expect(page.get_by_role("alert")).to_contain_text("Tabs are not allowed as indentation at line 3")
+    expect(page.get_by_role("alert")).to_contain_text("line 3 is indented with a tab")
     manifests = [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}} for name in ("sky", "Sea")]
     submit_manifests(page, yaml.safe_dump_all(manifests))
     expect(page.get_by_role("alert")).to_contain_text("The ConfigMap at line 6 was not created")

@@ -8,6 +8,7 @@ import { CLAIMS, CONFIGMAPS, INGRESSES, type Kind, NAMESPACES, PODS, SECRETS, SE
 import { useStore } from "./api/store";
 import { listRunningDrains, useDrains } from "./model/drain";
 import { Action, Link, Problem } from "./parts/common";
+import { Drafts } from "./parts/drafts";
 import { Drains } from "./parts/drain";
 import { go, screen, usePlace, withQuery } from "./router";
 import { Actors } from "./screens/actors";
@@ -115,6 +116,7 @@ function Frame({ session: { user, cluster } }: { session: Session }) {
       <Lost />
       <Problem text={useStore(sessionProblem)} />
       <Drains />
+      <Drafts />
       {parts[0] !== "object" && !query.get("ns") && <NamespaceHint />}
       <div class="body">
         <nav class="menu" aria-label="Screens">

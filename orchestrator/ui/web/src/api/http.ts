@@ -74,12 +74,13 @@ export interface Call {
   repeatable?: boolean;
   /** A bearer token to send instead of the session's token. */
   token?: string;
+  /** Receives the server's warnings. */
+  warnings?: string[];
 }
 
 export const MERGE = "application/merge-patch+json";
 export const STRATEGIC = "application/strategic-merge-patch+json";
 export const JSON_PATCH = "application/json-patch+json";
-export const YAML = "application/yaml";
 export const TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
 /** Browsers abort requests when an address of the machine changes, and pods that start on it change it. */
@@ -111,6 +112,12 @@ export function probeServer(): Promise<unknown> {
 
 setInterval(() => isUnreachable.value && !document.hidden && probeServer().catch(() => {}), PROBE_MS);
 
+/** The texts of a Warning header. Browsers give each byte of a header as one character. */
+function parseWarnings(header: string): string[] {
+  const text = new TextDecoder().decode(Uint8Array.from(header, (character) => character.charCodeAt(0)));
+  return [...text.matchAll(/299 \S+ "((?:[^"\\]|\\.)*)"/g)].map((match) => match[1]!.replace(/\\(.)/g, "$1"));
+}
+
 async function send(path: string, call: Call): Promise<Response> {
   const headers: Record<string, string> = { Accept: call.accept ?? "application/json" };
   const token = call.token ?? session.value?.token;
@@ -129,6 +136,7 @@ async function send(path: string, call: Call): Promise<Response> {
     throw reportOutage();
   }
   isUnreachable.set(false);
+  call.warnings?.push(...parseWarnings(response.headers.get("Warning") ?? ""));
   if (response.ok) return response;
   const text = await response.text().catch(() => "");
   if (response.status === 401 && token && token === session.value?.token) setSession(null, "Your session has ended.");

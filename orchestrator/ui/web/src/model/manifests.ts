@@ -1,42 +1,63 @@
-/** Creates the objects of a YAML text, as `kubectl create -f` does. */
+/**
+ * Reads and writes objects as text. The server converts between text and JSON, by the rules of `podium apply`.
+ * The JSON stays a string on its way to and from the API, because JavaScript rounds large integers.
+ */
 
-import { LineCounter, parseAllDocuments } from "yaml";
-import { YAML, request } from "../api/http";
+import { request, requestText } from "../api/http";
 import { type Kind, forgetKinds, loadKinds, pathOf } from "../api/kinds";
 import type { Fields, Obj } from "../api/types";
 
 const ESTABLISH_ATTEMPTS = 25;
 const ESTABLISH_POLL_MS = 200;
+const WRITE_OPTIONS = "fieldManager=podium-ui&fieldValidation=Strict";
 
 export interface Manifest {
   apiVersion: string;
   kind: string;
-  namespace?: string;
-  /** The server receives the user's own text, so that it reads the YAML by the same rules as for kubectl. */
-  text: string;
+  namespace: string;
+  json: string;
   line: number;
 }
 
-function describeManifest(content: Fields | null, text: string, line: number): Manifest {
-  for (const field of ["apiVersion", "kind"]) {
-    if (typeof content?.[field] !== "string") throw new Error(`The object at line ${line} has no ${field}.`);
-  }
-  return { apiVersion: content!.apiVersion, kind: content!.kind, namespace: content!.metadata?.namespace, text, line };
+/** One version of an object. */
+export interface Snapshot {
+  json: string;
+  text: string;
+  resourceVersion: string;
 }
 
-/** Split a text into its objects. Throws an error that names the line if any document is malformed. */
-export function parseManifests(text: string): Manifest[] {
-  const lineCounter = new LineCounter();
-  const manifests = [...parseAllDocuments(text, { lineCounter, merge: true })].flatMap((document) => {
-    if (document.errors[0]) throw new Error(document.errors[0].message.split("\n")[0]!.replace(/:$/, "."));
-    const content = document.toJS();
-    if (content === null) return [];
-    const { line } = lineCounter.linePos(document.contents!.range[0]);
-    if (content.kind === "List" && Array.isArray(content.items)) return content.items.map((item: Fields) => describeManifest(item, JSON.stringify(item), line));
-    return [describeManifest(content, text.slice(lineCounter.lineStarts[line - 1], document.range[1]), line)];
-  });
-  if (!manifests.length) throw new Error("The text contains no object.");
-  return manifests;
+function convert<T>(operation: string, body: { text?: string; original?: string; latest?: string }): Promise<T> {
+  return request<T>(`/podium/v1/manifests/${operation}`, { method: "POST", body, repeatable: true });
+}
+
+export async function splitManifests(text: string): Promise<Manifest[]> {
+  return (await convert<{ manifests: Manifest[] }>("split", { text })).manifests;
+}
+
+/** The text of a file in a form that can stand between other manifests. */
+export async function importText(text: string): Promise<string> {
+  return (await convert<{ text: string }>("import", { text })).text;
+}
+
+export async function formatObject(json: string): Promise<Snapshot> {
+  return { json, ...(await convert<Omit<Snapshot, "json">>("format", { original: json })) };
+}
+
+export async function readSnapshot(path: string): Promise<Snapshot> {
+  return formatObject(await requestText(path));
+}
+
+/** Replace the object by `text`, unless it has changed since `base`. */
+export async function replaceObject(path: string, base: Snapshot, text: string, dryRun: boolean): Promise<{ result: Snapshot; warnings: string[] }> {
+  const { json } = await convert<{ json: string }>("edit", { text, original: base.json });
+  const warnings: string[] = [];
+  const call = { method: "PUT", body: json, repeatable: dryRun, warnings };
+  return { result: await formatObject(await requestText(`${path}?${WRITE_OPTIONS}${dryRun ? "&dryRun=All" : ""}`, call)), warnings };
+}
+
+/** Carry the changes from `base` to `text` over to `latest`. At each conflict, the result has the value of `text`. */
+export function mergeEdit(base: Snapshot, text: string, latest: Snapshot): Promise<{ text: string; conflicts: string[] }> {
+  return convert("merge", { text, original: base.json, latest: latest.json });
 }
 
 async function resolveKind({ apiVersion, kind }: Manifest): Promise<Kind> {
@@ -61,9 +82,10 @@ async function waitUntilEstablished(definitionPath: string): Promise<void> {
   forgetKinds();
 }
 
-export async function createObject(manifest: Manifest, defaultNamespace: string): Promise<Obj> {
+export async function createObject(manifest: Manifest, defaultNamespace: string): Promise<{ item: Obj; warnings: string[] }> {
   const path = pathOf(await resolveKind(manifest), manifest.namespace || defaultNamespace);
-  const created = await request<Obj>(`${path}?fieldManager=podium-ui&fieldValidation=Strict`, { method: "POST", body: manifest.text, type: YAML });
-  if (manifest.kind === "CustomResourceDefinition") await waitUntilEstablished(`${path}/${encodeURIComponent(created.metadata.name)}`);
-  return created;
+  const warnings: string[] = [];
+  const item = await request<Obj>(`${path}?${WRITE_OPTIONS}`, { method: "POST", body: manifest.json, warnings });
+  if (manifest.kind === "CustomResourceDefinition") await waitUntilEstablished(`${path}/${encodeURIComponent(item.metadata.name)}`);
+  return { item, warnings };
 }

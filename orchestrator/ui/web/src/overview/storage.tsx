@@ -1,11 +1,13 @@
 /** The overviews of ConfigMaps, Secrets and volumes. */
 
 import { useState } from "preact/hooks";
+import { useCan } from "../api/access";
 import { CLAIMS, INGRESSES, SERVICEACCOUNTS, VOLUMES } from "../api/kinds";
 import type { Fields, Obj } from "../api/types";
 import { formatRequirements } from "../model/selectors";
 import { bytes, formatQuantity } from "../model/text";
 import type { Subject } from "../parts/pods";
+import { SecretEditor } from "../parts/secret";
 import { renderChips, renderLink, renderPairs, renderReference } from "../parts/values";
 import { type Overviews, POD_USERS, Panel, defineFields, defineRelations } from "./sections";
 
@@ -19,7 +21,7 @@ interface Entry {
 function decodeEntry([key, base64]: [string, string | null]): Entry {
   const content = Uint8Array.from(atob(base64 ?? ""), (character) => character.charCodeAt(0));
   try {
-    return { key, size: content.length, text: content.includes(0) ? null : new TextDecoder("utf-8", { fatal: true }).decode(content) };
+    return { key, size: content.length, text: content.includes(0) ? null : new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(content) };
   } catch {
     return { key, size: content.length, text: null };
   }
@@ -32,7 +34,7 @@ function listEntries(item: Obj, isSecret: boolean): Entry[] {
 }
 
 /** The value of a Secret enters the document only after the user asks for it. */
-function DataEntry({ entry: { key, size, text }, isSecret }: { entry: Entry; isSecret: boolean }) {
+function DataEntry({ entry: { key, size, text }, isSecret, editable }: { entry: Entry; isSecret: boolean; editable?: Obj }) {
   const [isRevealed, setRevealed] = useState(false);
   const action = isRevealed ? "Hide" : "Show";
   return (
@@ -45,6 +47,7 @@ function DataEntry({ entry: { key, size, text }, isSecret }: { entry: Entry; isS
             {action}
           </button>
         )}
+        {editable && text !== null && <SecretEditor secret={editable} name={key} value={text} />}
       </div>
       {text && (isRevealed || !isSecret) && <pre tabIndex={0}>{text}</pre>}
     </li>
@@ -54,12 +57,13 @@ function DataEntry({ entry: { key, size, text }, isSecret }: { entry: Entry; isS
 function Data({ kind, item }: Subject) {
   const isSecret = kind.kind === "Secret";
   const entries = listEntries(item, isSecret);
+  const isEditable = useCan("patch", kind, item.metadata.namespace, item.metadata.name) && isSecret && !item["immutable"];
   return (
     <Panel title="Data" isWide>
       {!entries.length && <p class="quiet">This {kind.kind} has no keys.</p>}
       <ul class="data">
         {entries.map((entry) => (
-          <DataEntry key={`${item.metadata.uid}/${entry.key}`} entry={entry} isSecret={isSecret} />
+          <DataEntry key={`${item.metadata.uid}/${entry.key}`} entry={entry} isSecret={isSecret} editable={isEditable ? item : undefined} />
         ))}
       </ul>
     </Panel>

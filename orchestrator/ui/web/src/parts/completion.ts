@@ -1,9 +1,9 @@
 /** Completes and explains the fields of manifests from the cluster's OpenAPI documents. */
 
-import { type Completion, type CompletionContext, type CompletionResult, autocompletion } from "@codemirror/autocomplete";
+import { type Completion, type CompletionContext, type CompletionResult, acceptCompletion, autocompletion, moveCompletionSelection, selectedCompletion } from "@codemirror/autocomplete";
 import type { Extension } from "@codemirror/state";
-import { type EditorView, type Panel, showPanel } from "@codemirror/view";
-import { isMap, isPair, isSeq, parseAllDocuments, stringify, visit } from "yaml";
+import { type EditorView, type Panel, keymap, showPanel } from "@codemirror/view";
+import { isMap, isPair, isSeq, parseAllDocuments, visit } from "yaml";
 import { request } from "../api/http";
 import type { Fields } from "../api/types";
 import { findFieldSchema, findKindSchema, formatType, getOpenApiPath, resolveSchema } from "../model/openapi";
@@ -63,8 +63,9 @@ function createSchemaLoader(): LoadSchemas {
   };
 }
 
-/** YAML 1.1 quotes texts such as "on", which the server would read as a boolean. */
-const formatScalar = (value: unknown) => stringify(value, { version: "1.1", lineWidth: 0, collectionStyle: "flow" }).trim();
+/** A word that is text to every reader of YAML, unlike `on` or `0o7`. */
+const PLAIN_WORD = /^(?!(y|n|yes|no|on|off|true|false|null)$)[a-z][\w./-]*$/i;
+const formatScalar = (value: unknown) => (typeof value === "string" && PLAIN_WORD.test(value) ? value : JSON.stringify(value));
 
 function listValues(schema: Fields): Completion[] {
   const values: unknown[] = schema.enum ?? (schema.type === "boolean" ? [true, false] : []);
@@ -141,11 +142,19 @@ function createExplanationPanel(load: LoadSchemas, view: EditorView): Panel {
   };
 }
 
+/** Accept the selected suggestion, or else the first one. */
+function acceptSuggestion(view: EditorView): boolean {
+  if (!selectedCompletion(view.state)) moveCompletionSelection(true)(view);
+  return acceptCompletion(view);
+}
+
 /** `getNamespace` returns the namespace of a manifest that names none. */
 export function createFieldHelp(getNamespace = () => "default"): Extension {
   const load = createSchemaLoader();
   return [
-    autocompletion({ icons: false, override: [(context) => (context.state.readOnly ? null : complete(load, getNamespace, context))] }),
+    // No suggestion is selected at first, so that Enter begins a new line.
+    keymap.of([{ key: "Tab", run: acceptSuggestion }]),
+    autocompletion({ icons: false, selectOnOpen: false, override: [(context) => (context.state.readOnly ? null : complete(load, getNamespace, context))] }),
     showPanel.of((view) => createExplanationPanel(load, view)),
   ];
 }

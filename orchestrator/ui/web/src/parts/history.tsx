@@ -5,13 +5,13 @@ import { readPages, useLoad } from "../api/poll";
 import type { Obj } from "../api/types";
 import { go, usePlace, withQuery } from "../router";
 import { Age, Loading } from "./common";
-import { Difference } from "./comparison";
-import { textOf } from "./editor";
+import { Versions } from "./comparison";
 
 interface Version {
   revision: number;
   by: string;
-  object: Obj;
+  /** The JSON of the object. */
+  object: string;
   time?: string;
   deleted?: boolean;
 }
@@ -26,8 +26,9 @@ interface Entry {
   time?: string;
 }
 
-function writtenAt({ time, object: item }: Version): string {
+function writtenAt({ time, object: json }: Version): string {
   if (time) return time;
+  const item = JSON.parse(json) as Obj;
   const times = ((item.metadata.managedFields ?? []) as Entry[]).map((entry) => entry.time ?? "");
   return [...times, item.metadata.creationTimestamp ?? ""].sort().at(-1) ?? "";
 }
@@ -36,7 +37,7 @@ export default function History({ path, version }: { path: string; version: stri
   const { query } = usePlace();
   const [pageCount, setPageCount] = useState(1);
   const status = query.get("status") === "true";
-  const address = `/podium/v1/history?path=${encodeURIComponent(path)}&status=${status}`;
+  const address = `/podium/v1/history?path=${encodeURIComponent(path)}&status=${status}&encoded=true`;
   const { value: pages, error } = useLoad(address, () => readPages<Page>(address, pageCount), { version: `${version} ${pageCount}` });
   if (!pages) return <Loading error={error} />;
   const [versions, next] = [pages.toReversed().flatMap((page) => page.versions), pages.at(-1)!.next];
@@ -86,7 +87,7 @@ export default function History({ path, version }: { path: string; version: stri
         </span>
         {more}
       </div>
-      <Difference before={textOf(from.object)} after={textOf(to.object)} />
+      <Versions id={`${from.revision} ${to.revision}`} load={async () => [from.object, to.object]} />
     </section>
   );
 }

@@ -116,6 +116,14 @@ export function renderTime(timestamp: string | undefined): ComponentChildren {
   );
 }
 
+export function renderWarnings(warnings: string[] = []): ComponentChildren {
+  return warnings.map((warning) => (
+    <p key={warning} class="refusal" role="note">
+      Warning: {warning}
+    </p>
+  ));
+}
+
 /** Format a resource list, such as the requests of a container. */
 export function formatResources(resources: Record<string, string> | undefined): string {
   return Object.entries(resources ?? {})

@@ -186,6 +186,5 @@ function YamlTab({ kind, item, path }: { kind: Kind; item: Obj; path: string }) 
     );
   }
   if (!Editor || editable === undefined) return <Loading />;
-  const apiVersion = kind.group ? `${kind.group}/${kind.version}` : kind.version;
-  return <Editor path={path} item={{ apiVersion, kind: kind.kind, ...item }} editable={editable} />;
+  return <Editor path={path} resourceVersion={item.metadata.resourceVersion ?? ""} editable={editable} />;
 }
