@@ -80,7 +80,7 @@ def _import_file(inputs: Inputs) -> Object:
     objects = [manifest.object for manifest in _read_manifests(inputs.text)]
     text = inputs.text.removesuffix("\n") + "\n"
     with suppress(BodyParseError):
-        documents = [document for document in parse_documents(inputs.text) if document is not None]
+        documents = [document for document in parse_documents(text) if document is not None]
         if _encode(list(yamltext.parse_documents(f"---\n{text}---\n"))) == _encode(documents):
             return {"text": text}
     return {"text": _format_objects(objects)}

@@ -47,6 +47,10 @@ def test_an_imported_file_keeps_its_comments():
     assert call("import", text=f"# mine\n{HEADER}")["text"] == f"# mine\n{HEADER}"
 
 
+def test_a_block_scalar_at_the_end_of_a_file_has_its_line_break_as_with_kubectl():
+    assert split(f"{HEADER}data:\n  a: |\n    b")[0]["data"] == {"a": "b\n"}
+
+
 def test_the_items_of_a_list_have_their_lines_and_the_values_that_kubectl_reads():
     text = "kind: ConfigMapList\napiVersion: v1\nitems:\n- metadata: {name: a, resourceVersion: '3'}\n"
     text += "  data: [0400, yes, 1234567890123456789]\n- metadata: {name: b, namespace: shop}\n"

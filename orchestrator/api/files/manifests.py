@@ -52,7 +52,9 @@ def parse_manifests(source: str, content: str | bytes, *, require_name: bool = T
     """The objects of a file, in order. Raises ``InvalidManifest``."""
     try:
         text = syntax.decode_text(content)
-        documents = parse_documents(text, is_json_file=source.endswith(".json"))
+        # kubectl ends the last line of YAML, so a block scalar at the end of a file always has its line break.
+        is_ended = text.endswith("\n") or source.endswith(".json")
+        documents = parse_documents(text if is_ended else f"{text}\n", is_json_file=source.endswith(".json"))
     except FileSyntaxError as error:
         raise InvalidManifest(source, str(error)) from None
     if len(_KIND_LINE.findall(text)) > 1 and (line := positions.find_second_object(text)):
