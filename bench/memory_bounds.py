@@ -157,7 +157,8 @@ async def measure_patches(daemon: Daemon) -> str:
     daemon.run_podium("down")
     daemon.start()
     await asyncio.sleep(5)
-    return f"+{peak} MiB, and +{daemon.read_mebibytes() - before} MiB after a restart"
+    gaps = sum(path.read_text().count("missing in the recorded history") for path in daemon.data.glob("*.log"))
+    return f"+{peak} MiB, and +{daemon.read_mebibytes() - before} MiB after a restart, {gaps} gaps in the recording"
 
 
 READS = {

@@ -548,7 +548,7 @@ class ChangesSinceReply(msgspec.Struct, frozen=True, array_like=True):
 class GetChangesSince(Ask[ChangesSinceReply], wire_name="orchestrator.store.protocol.Since"):
     """The first changes after ``revision``, some hundred at most. Raises ``Refused`` as ``Watch`` does.
 
-    The reply has no changes while fewer than ``least`` revisions follow ``revision``.
+    The reply has no changes while fewer than ``least`` revisions follow ``revision``, unless they are large.
     """
 
     revision: int

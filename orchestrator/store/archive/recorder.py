@@ -40,7 +40,7 @@ from orchestrator.store.protocol import (
 POLL_SECONDS = 0.25
 """How often the recorder asks for changes. The store keeps its last thousand changes uncompressed."""
 MIN_CHANGES = 256
-"""Fewer changes than this are fetched only after ``FLUSH_SECONDS``, so that an idle cluster hardly writes."""
+"""Fewer small changes than this are fetched only after ``FLUSH_SECONDS``, so that an idle cluster hardly writes."""
 FLUSH_SECONDS = 240.0
 """Half of the time for which the store keeps a change."""
 ASK_SECONDS = 30.0
@@ -214,7 +214,7 @@ class HistoryRecorder(Actor):
                 await self._begin_segment(self._through)
         if has_changes or not min_revisions:
             self._fetched_at = self.context.clock.monotonic()
-        return reply.through < reply.revision and reply.revision - reply.through >= min_revisions
+        return has_changes and reply.through < reply.revision
 
     async def _skip_to_revision(self, revision: int) -> None:
         self.context.log.warning("changes are missing in the recorded history", after=self._through, until=revision)

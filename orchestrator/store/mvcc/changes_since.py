@@ -16,10 +16,15 @@ MAX_BYTES = 1 << 20
 _encode = msgspec.msgpack.Encoder().encode
 
 
+def _may_be_compacted_early(machine: StateMachine, revision: int) -> bool:
+    """Whether the changes after ``revision`` may be compacted for their size before there are many of them."""
+    return machine.history.count_recent_old_bytes(revision) >= min(MAX_BYTES, machine.quota_bytes // 64 or MAX_BYTES)
+
+
 def read_changes_since(machine: StateMachine, query: GetChangesSince) -> ChangesSinceReply:
     """The next changes after the query's revision. A transaction is never split. Raises ``RevisionUnavailable``."""
     check_revision(machine, query.revision)
-    if machine.revision - query.revision < query.least:
+    if machine.revision - query.revision < query.least and not _may_be_compacted_early(machine, query.revision):
         return ChangesSinceReply(machine.revision, query.revision, _encode([]))
     changes: list[CommittedChange] = []
     size = 0

@@ -226,6 +226,10 @@ class History:
         number, within = divmod(position, BLOCK_RECORDS)
         return unpack_block(self._blocks[number])[within].revision
 
+    def count_recent_old_bytes(self, revision: int) -> int:
+        """What the uncompressed records after ``revision`` have added to ``old_bytes``."""
+        return sum(self._old_sizes[bisect_right(self._uncompressed, revision, key=_get_revision) :])
+
     def revision_within(self, old_bytes: int, memory_bytes: int) -> int:
         """The revision at which to compact so that the two attributes with these names do not exceed the arguments."""
         old_excess, memory_excess = self.old_bytes - old_bytes, self.memory_bytes - memory_bytes

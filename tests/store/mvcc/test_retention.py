@@ -3,6 +3,7 @@ from random import Random
 import pytest
 
 from orchestrator.store.commands import CompactCommand, WriteCommand
+from orchestrator.store.mvcc.changes_since import read_changes_since
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.mvcc.retention import (
     CATCH_UP_STEPS,
@@ -13,7 +14,7 @@ from orchestrator.store.mvcc.retention import (
     Retention,
 )
 from orchestrator.store.mvcc.snapshot import dump_snapshot
-from orchestrator.store.protocol import Change, ChangeOutcome
+from orchestrator.store.protocol import Change, ChangeOutcome, GetChangesSince
 
 MAX_RECORDS = 5_000
 HOUR = 3_600_000
@@ -137,3 +138,10 @@ def test_a_compacted_history_has_no_old_bytes():
     machine.apply(CompactCommand(0, 100))
     machine.apply(CompactCommand(0, machine.history.revision_within(0, 0)))
     assert (machine.history.old_bytes, machine.history.memory_bytes) == (0, 0)
+
+
+@pytest.mark.parametrize(("size", "through"), [(1000, 1), (600_000, 3)])
+def test_the_recorder_gets_a_few_large_changes_before_they_are_compacted(size, through):
+    machine = StateMachine()
+    rewrite(machine, CompactionPlanner(Retention()), lambda: bytes(size), 4)
+    assert read_changes_since(machine, GetChangesSince(1, least=256)).through == through
