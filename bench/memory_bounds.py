@@ -34,6 +34,17 @@ NAMESPACE = "/api/v1/namespaces/default"
 MAPS = f"{NAMESPACE}/configmaps"
 USERS, READERS, READ_SECONDS, BYTES_PER_SECOND = 12, 96, 40, 200_000
 PATCHES = 5000
+SOURCE = """
+import http.server, os, sys
+print(*["x" * 999] * 9000, sep="\\n", flush=True)
+body = os.urandom(30_000_000)
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.wfile.write(b"HTTP/1.0 200 OK\\r\\n\\r\\n")
+        self.wfile.write(body)
+http.server.ThreadingHTTPServer.request_queue_size = 128
+http.server.ThreadingHTTPServer((os.environ["ADDRESS"], int(sys.argv[1])), Handler).serve_forever()
+"""
 
 
 class Daemon:
@@ -138,13 +149,16 @@ async def measure_lists(queries: list[str], daemon: Daemon, protocol: str) -> st
 
 async def measure_relays(path: str, daemon: Daemon, protocol: str) -> str:
     """A process that has written a log of 9 MB, and serves a file of 30 MB."""
-    script = "head -c 30000000 /dev/urandom >file; head -c 6500000 file | base64 -w 999; exec $0 -m http.server $1"
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    command = ["sh", "-c", f"cd {daemon.data.parent}; {script}", sys.executable, str(port)]
-    spec = {"hostNetwork": True, "containers": [{"name": "c", "image": "none", "command": command}]}
-    await daemon.send("POST", f"{NAMESPACE}/pods", {"metadata": {"name": "source"}, "spec": spec})
-    await asyncio.sleep(10)
+    address = {"name": "ADDRESS", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}
+    container = {"name": "c", "image": "podium/sh", "command": ["python3", "-c", SOURCE, str(port)], "env": [address]}
+    spec = {"containers": [container | {"readinessProbe": {"tcpSocket": {"port": port}, "periodSeconds": 1}}]}
+    pod = await daemon.send("POST", f"{NAMESPACE}/pods", {"metadata": {"name": "source"}, "spec": spec})
+    async with asyncio.timeout(120):
+        while not any(status["ready"] for status in pod["status"].get("containerStatuses", ())):
+            await asyncio.sleep(1)
+            pod = await daemon.send("GET", f"{NAMESPACE}/pods/source")
     return await read_slowly(daemon, [f"{NAMESPACE}/pods/{path.format(port=port)}"], protocol)
 
 
