@@ -49,7 +49,7 @@ def needs_full_objects(form: str) -> bool:
 def format_objects(
     results: ResourceObjects, form: str, *, single: bool, managed: bool = False, headings: bool = True
 ) -> list[str]:
-    """The output lines. ``single``: exactly one object was requested, so it is not wrapped in a List."""
+    """The texts to print. ``single``: exactly one object was requested, so it is not wrapped in a List."""
     head, _, rest = form.partition("=")
     objects = [obj if managed else strip_managed_fields(obj) for _, obj in results]
     if head == "name":
@@ -65,7 +65,7 @@ def format_objects(
         except jsonpath.MissingIndex as error:
             raise CommandError(str(error)) from error
         return [rendered.removesuffix("\n")] if rendered else []
-    return (format_yaml(document) if head == "yaml" else format_json(document)).removesuffix("\n").split("\n")
+    return [(format_yaml(document) if head == "yaml" else format_json(document)).removesuffix("\n")]
 
 
 def render_go_template(template: str, document: Object) -> list[str]:
@@ -96,7 +96,10 @@ def strip_managed_fields(obj: Object) -> Object:
 def format_json(document: Any) -> str:
     import json
 
-    return json.dumps(document, indent=4, ensure_ascii=False)
+    import msgspec
+
+    # With ``indent``, the standard library uses its encoder in Python, which is several times slower.
+    return msgspec.json.format(json.dumps(document, ensure_ascii=False), indent=4)
 
 
 def format_yaml(document: Any) -> str:
