@@ -195,9 +195,9 @@ class TypedCodec:
         """Warn if ``value`` would be decoded as another value. Raises ``Unpackable`` if a subclass would be lost."""
         try:
             decoded = self.decode_parts(plain, supplement)
-            lost = find_lost_subclass(value, decoded)
             comparison = Comparison(self._formats.encode, for_warning=True)
             difference = None if only_subclasses else comparison.find_difference(value, decoded)
+            lost = find_lost_subclass(value, decoded) if only_subclasses or difference else None
         except Exception:  # The receiver reports a value that it cannot decode.
             return
         if lost is not None:
