@@ -12,6 +12,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.nightly]
 
 IDLE = "trap exit TERM; while true; do sleep 1; done"
 FALSE_CLAIMS = re.compile("does not exist|does not know|There (is|are|were) no (?!endpoints)|do not have permission")
+NOT_LOADED = re.compile("Loading…|Waiting for the server|does not answer|could not be loaded")
 DEPLOYMENT = "object/apps/v1/deployments/default/web"
 SCREENS = {
     "?ns=default": ("service/lonely", "service/after"),
@@ -140,8 +141,9 @@ def test_every_screen_ends_with_the_current_state_after_a_restart(page, daemon):
     daemon.kubectl("create", "service", "clusterip", "after", "--tcp=80")
     daemon.kubectl("taint", "node", "node-1", "after:PreferNoSchedule")
     daemon.kubectl("scale", "deployment/web", "--replicas=2")
-    for address, (_, text) in SCREENS.items():
-        for tab in (before[address], during[address], open_tab(address)):
-            expect(tab.get_by_role("main")).to_contain_text(text)
-            expect(tab.get_by_text(re.compile("Loading…|Waiting for the server|does not answer"))).to_have_count(0)
+    for moment, tabs in (("before", before), ("during", during), ("after", {})):
+        for address, (_, text) in SCREENS.items():
+            tab, failure = tabs.get(address) or open_tab(address), f"{address}, opened {moment} the restart"
+            expect(tab.locator(".menu + *"), failure).to_contain_text(text)
+            expect(tab.locator("body"), failure).not_to_contain_text(NOT_LOADED)
             tab.close()
