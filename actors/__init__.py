@@ -38,7 +38,6 @@ from actors.codec import Header
 from actors.context import Context
 from actors.dead_letters import DeadLetter
 from actors.durable import Durable
-from actors.durable.large.mapping import LargeDict
 from actors.durable.migrations.numbered import migration
 from actors.encoding.custom_types import register_type
 from actors.errors import (
@@ -95,6 +94,7 @@ from actors.trace import Trace
 from actors.watchdog import Hold, Holds, HoldStatistics, Watchdog
 
 if TYPE_CHECKING:
+    from actors.durable.large.mapping import LargeDict
     from actors.jobs.job import Job, JobRules, JobState, JobStatus, list_jobs, submit
     from actors.jobs.ownership import shared_programs
     from actors.jobs.queue import Jobs
@@ -212,6 +212,7 @@ __all__ = [
 
 _LAZY_MODULES = {
     "Jobs": "jobs.queue",
+    "LargeDict": "durable.large.mapping",
     "shared_programs": "jobs.ownership",
     **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "list_jobs", "submit"), "jobs.job"),
     **dict.fromkeys(("BlockingRef", "BlockingSystem"), "threaded.system"),

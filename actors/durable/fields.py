@@ -8,7 +8,6 @@ from typing import Annotated, Any, NamedTuple, get_args, get_origin
 
 from actors._core.accepted import read_annotated_types
 from actors.durable import DURABLE_MARKER
-from actors.durable.large.mapping import LargeDict
 from actors.durable.migrations.numbered import Step, find_steps
 from actors.encoding.annotations import evaluate_annotation, read_annotations
 
@@ -40,7 +39,7 @@ def find_durable_fields(cls: type, root: type) -> DurableFields | None:
         return None
     events = _find_event_types(cls)
     steps = find_steps(cls, has_events=events is not None)
-    large = [name for name, type_ in field_types.items() if (get_origin(type_) or type_) is LargeDict]
+    large = [name for name, type_ in field_types.items() if hasattr(get_origin(type_) or type_, "_is_large_dict")]
     field_types |= {name: GenericAlias(dict, get_args(field_types[name]) or (Any, Any)) for name in large}
     return DurableFields(field_types, events, steps, steps[-1].number if steps else 0, large)
 

@@ -22,6 +22,7 @@ class LargeDict(MutableMapping[K, V]):
     """
 
     __slots__ = ("_data", "_encode_entry", "_keys", "_removed", "_watched")
+    _is_large_dict = True  # Programs without one need not import this module.
 
     def __init__(self, entries: Mapping[K, V] | Iterable[tuple[K, V]] = (), /) -> None:
         self._data = dict(entries)
