@@ -36,8 +36,9 @@ def test_the_page_has_all_its_blocks(name: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", MIN_BLOCKS)
-def test_the_page_runs_from_top_to_bottom(name: str) -> None:
+def test_the_page_runs_from_top_to_bottom(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Tracebacks of failures show the line numbers of the page."""
+    monkeypatch.chdir(tmp_path)
     module = types.ModuleType("docs_actors")
     sys.modules[module.__name__] = module  # Message types are looked up in their module.
     for line, loop_name, code in read_code_blocks(DOCS / name):

@@ -21,6 +21,11 @@ pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 GUIDE = Path(__file__).parents[2] / "docs/guides/actors-in-services.md"
 
 
+@pytest.fixture(autouse=True)
+def keep_the_store_in_a_temporary_directory(monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+
+
 async def pass_on(request, call_next):
     return await call_next(request)
 
