@@ -32,7 +32,7 @@ class LargeState(ActorState):
     def restore(self, stored: Stored) -> None:
         super().restore(stored)
         self._needs_snapshot = stored.state is None or self._has_stored_events or self._has_notes
-        self._needs_snapshot |= self._loaded.before_reply is not None
+        self._needs_snapshot |= self._loaded.before_reply is not None or self._loaded.includes_events
         self._other_names = [name for name in self._fields.types if name not in self._fields.large]
         self._mappings: dict[str, LargeDict[Any, Any]] = {}
         self._loose: set[str] = set()  # the mappings that are made of a dict which the application may still have
