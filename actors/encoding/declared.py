@@ -39,8 +39,8 @@ class DeclaredClasses:
         self.has_open_type = not _is_closed(annotation, set())
         """Whether a value may have a part of any type, as under ``Any`` or in a bare ``list``."""
         is_message = type(annotation).__name__ == "MessageMeta"  # A message is decoded as its own class.
-        records = [cls for cls in classes if is_record(cls) and not (is_message and cls is annotation)]
-        self.has_subclassed_record = any(map(type.__subclasses__, records))
+        field_types = [hint for cls in classes for hint in _list_member_types(cls)]
+        self.has_subclassed_record = _omits_subclass(field_types if is_message else [annotation, *field_types])
         """Whether a value may have an instance of a subclass where the annotation has only its base class."""
         defaults = [field for cls in classes if dataclasses.is_dataclass(cls) for field in _list_defaults(cls)]
         self.has_class_defaults = bool(defaults)
@@ -71,6 +71,21 @@ class DeclaredClasses:
         """Include the subclasses that were defined meanwhile. Of two classes with one name, the annotated one wins."""
         hints = [*iter_hints(self._annotation, with_subclasses=True), *iter_hints(self._annotation)]
         self._by_name = {format_class_name(hint): hint for hint in hints if isinstance(hint, type)}
+
+
+def _omits_subclass(annotations: list[Any]) -> bool:
+    """Whether one of ``annotations`` names a record outside a union that has all the record's subclasses."""
+    pending, visited = list(annotations), set[int]()
+    for hint in pending:
+        if id(hint) in visited:
+            continue
+        visited.add(id(hint))
+        members = list_union_members(hint)
+        classes = {cls for member in members if isinstance(cls := get_origin(member) or member, type)}
+        if not all(classes.issuperset(iter_subclasses(cls)) for cls in classes if is_record(cls)):
+            return True
+        pending += [inner for member in members for inner in _list_inner_hints(member)]
+    return False
 
 
 def _is_closed(hint: Any, visited: set[type]) -> bool:
@@ -205,26 +220,30 @@ def iter_hints(annotation: Any, *, with_subclasses: bool = False, with_model_fie
             continue
         visited[id(hint)] = hint
         origin = get_origin(hint)
-        if origin is not None:
-            arguments = get_args(hint)
-            if origin in UNION_TYPES:
-                yield hint
-                pending += arguments
-            elif origin is Annotated:
-                pending.append(arguments[0])
-            elif origin is Literal:
-                pending += map(type, arguments)
-            else:
-                pending += [origin, *arguments] if _holds_arguments(origin) else [origin]
-        elif isinstance(hint, type):
+        if origin in UNION_TYPES:
+            yield hint
+        elif origin not in (None, Annotated, Literal):
+            pending.append(origin)
+        elif origin is None and isinstance(hint, type):
             yield hint
             if with_model_fields or not is_pydantic_model(hint):
                 pending += _list_member_types(hint)
             if with_subclasses and hint.__module__ not in ("builtins", "typing", "abc", "collections.abc"):
                 pending += type.__subclasses__(hint)
-        else:  # a type variable, a ``NewType`` or a type alias
-            pending += [getattr(hint, name, None) for name in ("__bound__", "__supertype__", "__value__")]
-            pending += getattr(hint, "__constraints__", ())
+        pending += _list_inner_hints(hint)
+
+
+def _list_inner_hints(hint: Any) -> Iterable[Any]:
+    """The types of the items of ``hint``, or those for which it stands."""
+    origin, arguments = get_origin(hint), get_args(hint)
+    if origin is Annotated:
+        return arguments[:1]
+    if origin is Literal:
+        return map(type, arguments)
+    if origin is not None or isinstance(hint, type):
+        return arguments if _holds_arguments(origin) else ()
+    names = ("__bound__", "__supertype__", "__value__")  # of a type variable, a ``NewType`` and a type alias
+    return [*(getattr(hint, name, None) for name in names), *getattr(hint, "__constraints__", ())]
 
 
 def _holds_arguments(origin: Any) -> bool:

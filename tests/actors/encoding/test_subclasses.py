@@ -2,11 +2,12 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Annotated, Any, NewType
 
 import pytest
 
 from actors import Actor, Ask, Down, System, Tell, Unpackable
+from actors.encoding.declared import DeclaredClasses
 
 
 @dataclass(frozen=True)
@@ -54,6 +55,23 @@ async def test_every_message_with_a_lost_subclass_is_refused(message):
         for _ in range(2):
             with pytest.raises(Unpackable, match="Refund would be read back as Payment: name the subclass"):
                 await ledger.tell(message)
+
+
+@pytest.mark.parametrize(
+    ("annotation", "is_checked"),
+    [
+        (list[Payment | Refund], False),
+        (dict[str, Annotated[Payment | Refund | None, "either"]], False),
+        (Refund, False),
+        (Payment | None, True),
+        (tuple[Payment | Refund, Payment], True),
+        (list[Payment] | Refund, True),
+        (list[NewType("Paid", Payment)], True),
+        (Book, True),
+    ],
+)
+def test_all_values_are_checked_only_if_a_class_is_named_without_its_subclasses(annotation, is_checked):
+    assert DeclaredClasses(annotation).has_subclassed_record is is_checked
 
 
 async def test_a_reply_with_a_lost_subclass_is_refused():
