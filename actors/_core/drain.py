@@ -14,17 +14,20 @@ from actors.errors import ActorError
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
+    from actors.clock import Clock
 
 POLL_SECONDS = 0.01
 
 
-async def drain(root: Cell, seconds: float, has_other_work: Callable[[], bool] = lambda: False) -> bool:
+async def drain(
+    root: Cell, seconds: float, has_other_work: Callable[[], bool] = lambda: False, *, clock: Clock | None = None
+) -> bool:
     """Wait at most ``seconds`` until neither the tree at ``root`` nor ``has_other_work`` reports work.
 
     Returns False on timeout. Actors on other nodes cannot all be checked at the same instant: they count as finished
     when they had no work in two successive rounds, and have handled nothing in between.
     """
-    clock = root.system.clock
+    clock = clock or root.system.clock
     deadline = clock.monotonic() + seconds
     busy_cell: Cell | None = None
     previous_counts: list[int | None] = []

@@ -11,6 +11,7 @@ from actors._core.cell import Cell, State
 from actors._core.drain import POLL_SECONDS, drain
 from actors._core.keyed import KeyedRestartManager
 from actors._core.runtime import Runtime
+from actors.clock import LoopClock
 from actors.codec import Frame
 from actors.durable.fields import find_durable_fields
 from actors.message import STREAM_MARK
@@ -39,7 +40,8 @@ class AcceptedMessages:
             while busy_cells and not self._is_busy(busy_cells[-1]):
                 busy_cells.pop()
         placed = [cell for cell in self._system.cells.values() if self._runs_durable_actor_elsewhere(cell)]
-        return all(await asyncio.gather(*(drain(cell, deadline - loop.time()) for cell in placed)))
+        drains = (drain(cell, deadline - loop.time(), clock=LoopClock()) for cell in placed)
+        return all(await asyncio.gather(*drains))
 
     def _list_durable_cells(self) -> list[Cell]:
         cells = list(self._system.cells.values())

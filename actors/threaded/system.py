@@ -176,6 +176,8 @@ class BlockingSystem:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
+        if error is not None:  # The block in the system's thread ends normally, and would wait for durable actors.
+            self.system._drain_seconds = self.system._drain_seconds or 0.0
         self.stop()
 
 

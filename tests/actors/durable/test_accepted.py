@@ -8,7 +8,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from actors import Actor, Ask, Durable, Keyed, Streamed, System, Tell, child
-from actors.testing import MemoryStore, SharedMemoryStore
+from actors.testing import MemoryStore, SharedMemoryStore, SimulatedClock
 
 
 class Deposit(Tell):
@@ -149,10 +149,22 @@ async def test_an_explicit_zero_and_an_exception_do_not_wait(options, error):
 
 
 @pytest.mark.real_loop
-@pytest.mark.slow
-async def test_a_durable_actor_in_a_worker_process_handles_its_messages():
+async def test_a_blocking_system_waits_only_if_its_block_ends_normally():
     store = MemoryStore()
-    async with System(store=store) as system:
+    with System.start(store=store) as system:
+        system.spawn(Purse, name="purse").tell(Deposit(is_later=True))
+    with suppress(KeyError), System.start(store=store) as system:
+        system.spawn(Purse, name="purse").tell(Deposit(5.0, is_later=True))
+        raise KeyError
+    assert await read_balance(store) == 1
+
+
+@pytest.mark.real_loop
+@pytest.mark.slow
+@pytest.mark.parametrize("has_test_clock", [False, True])
+async def test_a_durable_actor_in_a_worker_process_handles_its_messages(has_test_clock):
+    store = MemoryStore()
+    async with asyncio.timeout(60.0), System(store=store, clock=SimulatedClock() if has_test_clock else None) as system:
         await system.spawn_node("worker")
         purse = await system.spawn(Purse, name="purse", node="worker")
         for _ in range(100):
