@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Iterable
 from gc import get_referents
 from typing import Any
+from weakref import getweakrefcount
 
 from actors.encoding.custom_types import SCALAR_TYPES, find_registered_base, is_pydantic_model, list_record_fields
 
@@ -23,7 +24,7 @@ def is_exposed(container: dict[Any, Any], key: Any) -> bool:
         part, has_shared_parent = parts.pop()
         is_mutable, members = _describe(part)
         is_shared |= has_shared_parent
-        if is_mutable and is_shared:
+        if is_mutable and (is_shared or getweakrefcount(part)):
             return True
         parts += [(member, is_shared) for member in members if type(member) not in SCALAR_TYPES]
         del members
@@ -58,10 +59,12 @@ def _describe(part: Any) -> tuple[bool, Iterable[Any]]:
     if is_pydantic_model(cls):
         is_frozen = cls.model_config.get("frozen") and not cls.__private_attributes__
         return not is_frozen, [*vars(part).values(), part.__pydantic_extra__, part.__pydantic_private__]
-    if find_registered_base(cls) is not None:
-        is_value = cls.__hash__ not in (None, object.__hash__)
-        return not is_value, [] if is_value else [item for item in get_referents(part) if item is not cls]
+    options = getattr(cls, "__struct_config__", None) or getattr(cls, "__dataclass_params__", None)
+    is_frozen = bool(options and options.frozen)
+    if find_registered_base(cls) is not None:  # A class of the application may hash an ID, and change all the same.
+        is_value = cls.__hash__ not in (None, object.__hash__) and cls.__module__ in sys.stdlib_module_names
+        members = [] if is_value else [item for item in get_referents(part) if item is not cls]
+        return not (is_value or is_frozen), members
     if (names := list_record_fields(cls)) is None:
         return cls.__hash__ is None, ()
-    options = getattr(cls, "__struct_config__", None) or getattr(cls, "__dataclass_params__", None)
-    return not (options and options.frozen), [getattr(part, name, None) for name in names]
+    return not is_frozen, [getattr(part, name, None) for name in names]

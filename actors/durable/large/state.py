@@ -11,6 +11,7 @@ import msgspec
 from actors.durable.large.changes import Changes, EntryChanges, join_entries, split_entries
 from actors.durable.large.mapping import LargeDict
 from actors.durable.large.references import is_exposed, is_shared
+from actors.durable.migrations.loading import Loaded
 from actors.durable.snapshot import EncodedFields
 from actors.durable.state import CHANGES, MIN_EVENT_BYTES, ActorState
 from actors.durable.store import Change, Stored
@@ -32,11 +33,12 @@ class LargeState(ActorState):
     def restore(self, stored: Stored) -> None:
         super().restore(stored)
         self._needs_snapshot = stored.state is None or self._has_stored_events or self._has_notes
-        self._needs_snapshot |= self._loaded.before_reply is not None or self._loaded.includes_events
+        self._needs_snapshot |= self._loaded != Loaded()  # Changes cannot build on what only the start has added.
         self._other_names = [name for name in self._fields.types if name not in self._fields.large]
         self._mappings: dict[str, LargeDict[Any, Any]] = {}
         self._loose: set[str] = set()  # the mappings that are made of a dict which the application may still have
         self._versions: dict[str, Versions | None] = {}
+        self._has_failed = False  # whether the last save has raised, after it had forgotten what has changed
         self._adopt_mappings(self._fields.large, are_unused=stored.state is not None and not self._has_stored_events)
 
     def check_fields(self) -> None:
@@ -53,6 +55,12 @@ class LargeState(ActorState):
 
     def collect_change(self) -> Change | None:
         is_replaced, fields = self._is_replaced(), self._list_changed_fields()
+        self._has_failed = True
+        change = self._collect_entries(fields, is_replaced=is_replaced)
+        self._has_failed = False
+        return change
+
+    def _collect_entries(self, fields: EncodedFields, *, is_replaced: bool) -> Change | None:
         self._adopt_mappings(self._fields.large if is_replaced else list(self._loose))
         entries = {name: self._list_changed_entries(name) for name in self._mappings}
         removed = {name: mapping._removed for name, mapping in self._mappings.items()}
@@ -85,7 +93,7 @@ class LargeState(ActorState):
 
     def _is_replaced(self) -> bool:
         """Whether a mapping has changed in a way that its entries do not show."""
-        if any(getattr(self._actor, name) is not mapping for name, mapping in self._mappings.items()):
+        if self._has_failed or any(getattr(self._actor, name) is not known for name, known in self._mappings.items()):
             return True
         return any(self._field_codec.encode([name])[name] != self._expected_fields[name] for name in self._loose)
 
@@ -119,12 +127,12 @@ class LargeState(ActorState):
 
     def _require_mapping(self, name: str) -> LargeDict[Any, Any]:
         mapping = getattr(self._actor, name)
-        if isinstance(mapping, dict):
+        if type(mapping) is dict:  # A subclass could add entries unnoticed, as a ``defaultdict`` does.
             data, mapping = mapping, LargeDict()
             mapping._data = data
             setattr(self._actor, name, mapping)
         if not isinstance(mapping, LargeDict) or mapping._encode_entry is not None:
-            cause = "expected a dict, or a LargeDict that no other field holds"
+            cause = f"expected a plain dict, or a LargeDict that no other field holds, found a {type(mapping).__name__}"
             raise Unpackable(type(self._actor).__qualname__, name, cause)
         return mapping
 

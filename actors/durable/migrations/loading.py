@@ -29,6 +29,8 @@ class Loaded(msgspec.Struct):
     with_first_event: Snapshot | None = None
     includes_events: bool = False
     """Whether ``before_reply`` replaces the stored events. Otherwise they apply on top of it."""
+    is_incomplete: bool = False
+    """Whether the start has added values that cannot be stored before ``start`` has run."""
 
 
 class Loader:
@@ -58,7 +60,7 @@ class Loader:
         written_after_change = self._field_codec.hide_undeclared_defaults()
         has_new_values |= self._replay_events(state)
         if fields is None:
-            return Loaded()
+            return Loaded(is_incomplete=has_new_values)
         written = state.written if stored.fields else fields  # Versions up to 0.4.0 stored no initial state.
         replaced = {place: events for place, events in enumerate(state.events) if events != [self._events[place]]}
         notes = Notes(list_differences(written, fields), replaced, earlier.original, earlier.removed)

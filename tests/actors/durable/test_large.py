@@ -3,6 +3,8 @@
 import asyncio
 import copy
 import random
+import weakref
+from collections import Counter, defaultdict
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -13,7 +15,21 @@ import msgspec
 import pydantic
 import pytest
 
-from actors import Actor, Ask, Backoff, Down, Durable, LargeDict, StartFailed, System, Tell, migration, unlimited
+from actors import (
+    Actor,
+    Ask,
+    Backoff,
+    Down,
+    Durable,
+    LargeDict,
+    StartFailed,
+    System,
+    Tell,
+    Unpackable,
+    migration,
+    register_type,
+    unlimited,
+)
 from actors.testing import MemoryStore
 from tests.e2e.releases import CURRENT_TREE, extract_release, run_python
 
@@ -197,6 +213,75 @@ async def test_a_value_that_nobody_has_kept_is_no_longer_examined(cls):
         cls=define_class(LargeDict[int, cls]),
     )
     assert counts == [0]
+
+
+class Player:
+    def __init__(self, id, score=0):
+        self.id, self.score = id, score
+
+    def __eq__(self, other):
+        return self.id == other.id
+
+    def __hash__(self):
+        return self.id
+
+
+register_type(Player, encode=vars, decode=lambda data: Player(**data))
+
+
+@pytest.mark.parametrize("hold", [lambda player: lambda: player, weakref.ref], ids=["strong", "weak"])
+async def test_a_kept_object_that_hashes_its_id_is_saved_when_it_changes(hold):
+    def keep(actor):
+        actor.find = hold(actor.entries.setdefault(1, Player(1)))
+
+    store, cls = MemoryStore(), define_class(LargeDict[int, Player])
+    await run(store, keep, lambda actor: setattr(actor.find(), "score", 5), cls=cls)
+    assert (await run(store, cls=cls))[1].score == 5
+
+
+async def test_the_changes_of_a_failed_commit_are_saved_once_the_handler_has_removed_the_cause():
+    async def change(actor):
+        actor.entries[0].amount = actor.count = 5
+        actor.entries[1] = Entry("no number")
+        with pytest.raises(Unpackable):
+            await actor.context.commit()
+        del actor.entries[1]
+
+    store, counts = MemoryStore(), []
+    await run(store, fill(1), change)
+    assert await run(store, lambda actor: counts.append(actor.count)) == {0: Entry(5)}
+    assert counts == [5]
+
+
+@pytest.mark.parametrize("entries", [defaultdict(int), Counter()])
+async def test_a_subclass_of_dict_is_refused(entries):
+    with pytest.raises(Down, match="expected a plain dict"):
+        await run(MemoryStore(), lambda actor: setattr(actor, "entries", entries))
+
+
+@pytest.mark.parametrize("migrates", [False, True])
+async def test_a_new_class_whose_start_completes_the_state_keeps_its_entries(migrates):
+    class New(define_class()):
+        token: Durable[str]
+        added: Durable[LargeDict[int, int]]
+
+        def __init__(self):
+            self.token = None
+
+        async def start(self):
+            self.token = self.token or "generated"
+
+        if migrates:
+
+            @migration(1, defaults=True)
+            def negate(self, saved):
+                return saved | {"entries": {-key: entry for key, entry in saved["entries"].items()}}
+
+    store, added = MemoryStore(), {}
+    await run(store, fill(3))
+    entries = await run(store, lambda actor: actor.added.update({1: 1}), cls=New)
+    assert await run(store, lambda actor: added.update(actor.added), cls=New) == entries
+    assert added == {1: 1}
 
 
 async def test_a_change_after_a_commit_in_the_same_handler_is_saved():
