@@ -17,10 +17,12 @@ async def list_stored_keys(keyed: Cell, after: str, limit: int) -> list[str]:
     """One page of keys. A key also counts if only the children or the jobs of its actor are stored."""
     if limit < 1:
         raise ValueError(f"expected a limit of at least 1, found {limit}")
-    if keyed.system.journal is None:
+    if (journal := keyed.system.journal) is None:
         raise StoreFailed(f"of {keyed.system.name}", "the system has no store")
     prefix = f"{_find_parent_process_key(keyed) or keyed.path}/"
-    return list(map(key_of_name, await _list_names(keyed.system.journal, prefix, name_of_key(str(after)), limit)))
+    erased = {cell.name for cell in journal.erasing.values() if cell.parent is keyed and not cell.is_dead()}
+    names = await _list_names(journal, prefix, name_of_key(str(after)), limit + len(erased))
+    return [key_of_name(name) for name in names if name not in erased][:limit]
 
 
 async def _list_names(journal: Journal, prefix: str, after: str, limit: int) -> list[str]:

@@ -75,6 +75,7 @@ class StateSaver:
 
     async def load(self) -> None:
         """Set the fields and save them after each message from now on. Raises ``StateUnreadable``, ``StoreFailed``."""
+        self._journal.erasing.pop(self._key, None)
         stored = await self._journal.load(self._key)
         if stored.state == TOMBSTONE:
             await self._complete_interrupted_erasure()
@@ -225,6 +226,8 @@ class StateSaver:
         deletions = [Change(key, b"") for key in remains.subscriptions] if remains else []
         self._write_change(Change(self._key, TOMBSTONE if self._has_tombstone else b""), deletions)
         erasure.remains = remains and remains._replace(subscriptions=[])
+        if self._has_tombstone:
+            self._journal.erasing[self._key] = self._cell
 
     async def finish_erasure(self) -> None:
         """After ``stop``, delete what was not deleted together with the state."""
@@ -255,6 +258,7 @@ class StateSaver:
         await erasure.delete_remains()
         if self._has_tombstone:
             self._has_tombstone = False
+            self._journal.erasing.pop(self._key, None)
             self._write_change(Change(self._key, b""))
 
     def begin_stop(self, exit_: Exit) -> None:

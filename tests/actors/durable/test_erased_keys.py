@@ -177,3 +177,16 @@ async def test_a_subscriber_that_another_system_has_erased_is_not_revived():
         await news.tell(News())
         await asyncio.sleep(1.0)
         assert await list_stored(one) == []
+
+
+@STORES
+async def test_a_key_is_not_listed_once_its_erasure_is_acknowledged(create_store):
+    """SEMANTICS 21.6"""
+    async with System(store=create_store()) as system:
+        accounts = await system.spawn(Keyed(Account), name="accounts")
+        for key in ("ann", "bob"):
+            await accounts.of(key).ask(Note())
+        await accounts.of("ann").ask(Close())
+        assert await system.list_keys(accounts, limit=1) == ["bob"]
+        await accounts.of("ann").ask(Note())
+        assert await system.list_keys(accounts) == ["ann", "bob"]
