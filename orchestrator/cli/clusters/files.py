@@ -55,7 +55,9 @@ def explain_unreadable_files(data_dir: Path) -> tuple[str, str] | None:
 
 
 def _list_entries(folder: Path) -> list[Path]:
-    return sorted(folder.glob("*")) if os.access(folder, os.R_OK | os.X_OK) else []
+    """``lost+found`` belongs to root if the folder is a disk of its own."""
+    paths = sorted(folder.glob("*")) if os.access(folder, os.R_OK | os.X_OK) else []
+    return [path for path in paths if path.name != "lost+found"]
 
 
 def check_readable(command: str, data_dir: Path) -> None:

@@ -77,3 +77,12 @@ def test_an_unreadable_file_is_not_taken_for_a_lost_one(original, user, name):  
     assert "reset" not in output + run_as(user, "status")[1]
     subprocess.run(output.split("`")[1].removeprefix("sudo "), shell=True, check=True)
     assert ((data_dir / name).stat().st_uid, (data_dir / "claims/data/file").stat().st_uid) == (UID, 0)
+
+
+@needs_root
+def test_a_store_on_its_own_disk_does_not_count_as_unreadable(original, user):  # noqa: F811
+    data_dir = shutil.copytree(original, user.home / ".podium")
+    subprocess.run(["chown", "-R", f"{UID}:{UID}", data_dir], check=True)
+    (data_dir / "store/lost+found").mkdir(0o700)
+    code, output = run_as(user, "backup", "create", "archive")
+    assert code == 0, output
