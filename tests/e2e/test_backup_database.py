@@ -124,6 +124,27 @@ def test_a_database_has_every_row_after_each_kind_of_restore(engine):
 
 
 @pytest.mark.timeout(600)
+@pytest.mark.parametrize("engine", ["docker", "podman"])
+def test_a_backup_removes_the_container_of_a_killed_backup(engine):
+    with start_laptop(engine) as laptop:
+        laptop.run("podium up --detach")
+        deploy(laptop, IMAGE, "head -c 20000000 /dev/urandom >/data/big; touch /data/done; sleep 9999", 70)
+        laptop.wait("podium exec deployment/db -- ls /data/done")
+        list_containers = f"{engine} ps --all --quiet | sort"
+        before = laptop.run(list_containers)
+        laptop.run(f"""
+            mkdir backups
+            {laptop.user.python} -m orchestrator.cli.main backup create --volumes backups/ &
+            until [ -n "$(find backups -type f -size +1M)" ]; do kill -0 $!; sleep 0.01; done
+            kill -KILL $!
+        """)
+        assert laptop.run(list_containers) != before
+        laptop.run("podium backup create --volumes backups/")
+        assert laptop.run(list_containers) == before
+        assert not list(laptop.data_dir.glob("*.part"))
+
+
+@pytest.mark.timeout(600)
 def test_an_archive_that_the_last_release_made_on_podman_restores_there():
     with start_laptop("podman") as laptop:
         environment, release = laptop.user.environment, laptop.user.home / "release"

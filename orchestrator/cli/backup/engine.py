@@ -7,12 +7,12 @@ import json
 import os
 import shutil
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -20,7 +20,9 @@ from orchestrator.cli.backup.attributes import FileAttributes, IdMaps, read_id_m
 from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.backup.packing import CHUNK_BYTES
 from orchestrator.cluster.nodes.engines import check_docker
+from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.daemon.datadir import BACKUP_SCRATCH
+from orchestrator.kubelet.runtime.docker.cleanup import remove_containers
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect
 from orchestrator.kubelet.runtime.docker.podman import start_podman
 from orchestrator.kubelet.runtime.docker.tool import SYSTEM_DIRECTORIES, bind_mount, locate_python, run_tool
@@ -36,6 +38,8 @@ from orchestrator.cli.backup.engine_program import main
 main(sys.argv[1])
 """
 
+T = TypeVar("T")
+
 
 class VolumeEngine:
     """Podman or Docker on this machine. Each method runs one container, and raises ``BackupError``."""
@@ -47,7 +51,7 @@ class VolumeEngine:
     def read_volumes(self, volumes: Mapping[str, Path], data_dir: Path) -> Iterator[tuple[IdMaps, Iterator[bytes]]]:
         """Yield the engine's maps, and members of an archive whose owners have the IDs that containers see."""
         directories = {name: str(path.resolve()) for name, path in volumes.items()}
-        with _create_scratch(data_dir) as scratch, ThreadPoolExecutor(1) as thread:
+        with self._create_scratch(data_dir) as scratch, ThreadPoolExecutor(1) as thread:
             os.mkfifo(pipe := scratch / "pipe", 0o600)
             with open(pipe, "rb", opener=lambda path, flags: os.open(path, flags | os.O_NONBLOCK)) as reader:
                 os.set_blocking(reader.fileno(), True)
@@ -68,7 +72,7 @@ class VolumeEngine:
     def apply_attributes(self, root: Path, entries: Sequence[FileAttributes], author: tuple[int, int] | None) -> None:
         """With the ``author`` of the archive, the owners are IDs of a machine. Otherwise they are IDs in containers."""
         root = root.resolve()
-        with _create_scratch(root.parent) as scratch:
+        with self._create_scratch(root.parent) as scratch:
             request = {"root": str(root), "entries": entries, "author": author}
             self._run_program(scratch, request, [bind_mount(str(root), read_only=False)])
 
@@ -110,21 +114,25 @@ class VolumeEngine:
                 raise BackupError(output.strip().rpartition("\n")[2] or f"a container ended with code {result.code}")
             return output
 
+        return self._call_engine(run_container)
+
+    def _call_engine(self, call: Callable[[DockerEngine], Coroutine[Any, Any, T]]) -> T:
         if not self.is_podman and (problem := check_docker()):
             raise BackupError(problem.reason)
         try:
-            return asyncio.run(run_container(DockerEngine(start_podman() if self.is_podman else None)))
+            return asyncio.run(call(DockerEngine(start_podman() if self.is_podman else None)))
         except RuntimeFailure as failure:
             raise BackupError(failure.message) from failure
 
-
-@contextmanager
-def _create_scratch(data_dir: Path) -> Iterator[Path]:
-    """A directory that the engine sees, which can have a ``/tmp`` of its own. The caller has locked ``data_dir``."""
-    scratch = data_dir.resolve() / BACKUP_SCRATCH
-    shutil.rmtree(scratch, ignore_errors=True)
-    scratch.mkdir(0o700)
-    try:
-        yield scratch
-    finally:
-        shutil.rmtree(scratch, ignore_errors=True)
+    @contextmanager
+    def _create_scratch(self, data_dir: Path) -> Iterator[Path]:
+        """A directory that the engine sees, which can have its own ``/tmp``. The caller has locked ``data_dir``."""
+        scratch = data_dir.resolve() / BACKUP_SCRATCH
+        if scratch.exists():  # A command was killed, as a scheduled backup is by ``podium down``.
+            self._call_engine(lambda engine: remove_containers(engine, compute_owner_hash(scratch), scratch))
+            shutil.rmtree(scratch, ignore_errors=True)
+        scratch.mkdir(0o700)
+        try:
+            yield scratch
+        finally:
+            shutil.rmtree(scratch, ignore_errors=True)
