@@ -82,8 +82,11 @@ def build_map(namespace: str, route_kinds: Sequence[Kind] = ()) -> Search[Object
 
 def find_broken_links(subject: Subject, view: View) -> Search[list[RootCause]]:
     """The causes of an object's broken references, so that the list of problems has what the map shows."""
+    member = Member(subject, view, [view] if subject.kind == PODS else [])
+    if _is_old_revision(member):
+        return []
     causes: dict[str, RootCause] = {}
-    for reference in _iter_references(Member(subject, view, [view] if subject.kind == PODS else [])):
+    for reference in _iter_references(member):
         if reference.name and reference.check is not None and (cause := (yield from reference.check())):
             target = Subject(reference.kind, subject.namespace, reference.name)
             if (yield CheckMissing(target.kind, target.namespace, target.name)) is not FORBIDDEN:

@@ -63,6 +63,24 @@ async def test_the_list_of_problems_names_each_broken_link_of_the_map_once(clust
         assert sum(f'"{name}"' in sentence or f"/{name}," in sentence for sentence in sentences) == 1, name
 
 
+async def test_a_note_names_only_the_idle_workloads_that_lack_the_same_object(cluster):
+    await cluster.apply(object_("ConfigMap", "rollout"))
+    uid = (await cluster.get("configmap/rollout")).metadata.uid
+    owner = f"ownerReferences: [{{apiVersion: v1, kind: ConfigMap, name: rollout, uid: {uid}, controller: true}}]"
+    old_revision = workload("ReplicaSet", more="replicas: 0", container="envFrom: [{secretRef: {name: pruned}}]")
+    await read_map(
+        cluster,
+        old_revision.replace("{name: web}", f"{{name: web, {owner}}}", 1),
+        build_deployment("both", TWO_SECRETS, more="replicas: 0"),
+        build_deployment("one", "envFrom: [{secretRef: {name: second}}]", more="replicas: 0"),
+    )
+    survey = await build_problems_response(cluster._runtime.api, ADMIN_IDENTITY, now=cluster.system.clock.time())
+    assert [note for note in survey["notes"] if "not found" in note] == [
+        'deployment/both: secret "first" not found (envFrom.secretRef)',
+        'deployment/both: secret "second" not found (envFrom.secretRef); likewise deployment/one',
+    ]
+
+
 async def test_only_the_workload_that_lacks_the_port_of_a_service_has_a_broken_link(cluster):
     with_port = workload("StatefulSet", container="ports: [{name: http, containerPort: 80}]")
     graph = await read_map(cluster, workload(), with_port, service(port="port: 80, targetPort: http"))

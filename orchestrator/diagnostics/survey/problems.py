@@ -80,7 +80,7 @@ def survey_cluster(namespace: str = "", find_broken_links: FindBrokenLinks | Non
         entries.append(Entry(pod, conflict, (pod.namespace, pod.title), others))
     idle: list[Subject] = []
     partly_checked: list[Subject] = []
-    noted: list[tuple[Subject, RootCause]] = []
+    noted: dict[Kind | tuple[str, str], list[tuple[Subject, RootCause]]] = {}  # By kind; broken links by target.
     subjects, checked = list(_iter_subjects(snapshot)), 0
     for subject in _list_last_written(snapshot, subjects):
         if overwrites := (yield from snapshot.run(explain_overwrites(subject))):
@@ -95,10 +95,11 @@ def survey_cluster(namespace: str = "", find_broken_links: FindBrokenLinks | Non
         links = [link for link in links if _adds_to(link, cause)]
         if cause is not None and cause.state is State.INTENDED:
             idle.append(subject)
-            noted += [(subject, link) for link in links]
+            for link in links:
+                noted.setdefault((subject.namespace, link.culprit), []).append((subject, link))
             continue
         if cause is not None and cause.state is State.NOTE:
-            noted.append((subject, cause))
+            noted.setdefault(subject.kind, []).append((subject, cause))
         elif cause is not None and cause.state is State.UNCHECKED:
             partly_checked.append(subject)
         elif cause is not None:
@@ -114,7 +115,7 @@ def survey_cluster(namespace: str = "", find_broken_links: FindBrokenLinks | Non
     return {
         "problems": [_encode_entry(entry) for entry in entries if entry.cause.state is State.FAILING],
         "inProgress": [_encode_entry(entry) for entry in entries if entry.cause.state is State.IN_PROGRESS],
-        "notes": [*_merge_notes(noted), *_list_notes(snapshot, idle)],
+        "notes": [*map(_merge_notes, islice(noted.values(), MAX_ENTRIES)), *_list_notes(snapshot, idle)],
         "unchecked": unchecked,
     }
 
@@ -206,14 +207,11 @@ def _lacks_probe(snapshot: Snapshot, service: View) -> bool:
     )
 
 
-def _merge_notes(noted: list[tuple[Subject, RootCause]]) -> Iterator[str]:
-    """One note for each kind. It quotes the diagnosis of the first object, and names the other objects."""
-    by_kind: dict[Kind, list[tuple[Subject, RootCause]]] = {}
-    for subject, cause in noted:
-        by_kind.setdefault(subject.kind, []).append((subject, cause))
-    for (first, cause), *others in by_kind.values():
-        sentence = cause.sentence.replace(first.title, first.full_title, 1)
-        yield f"{sentence}; likewise {format_names(other.full_title for other, _ in others)}" if others else sentence
+def _merge_notes(alike: list[tuple[Subject, RootCause]]) -> str:
+    """One note, which quotes the diagnosis of the first object, and names the other objects."""
+    (first, cause), *others = alike
+    sentence = cause.sentence.replace(first.title, first.full_title, 1)
+    return f"{sentence}; likewise {format_names(other.full_title for other, _ in others)}" if others else sentence
 
 
 def _list_notes(snapshot: Snapshot, idle: list[Subject]) -> Iterator[str]:
