@@ -94,6 +94,7 @@ export class Feed {
     clearTimeout(this.flushing);
     this.socket?.close();
     feeds.delete(this.path + this.query);
+    if (this.state === "lost") for (const listener of watchers) listener();
   }
 
   private async list(): Promise<void> {

@@ -92,7 +92,8 @@ const PROBE_MS = 1000;
 async function fetched(path: string, init: RequestInit, repeatable: boolean): Promise<Response> {
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await fetch(path, init);
+      // Chromium's cache lets only one request for an address run at a time, across all tabs.
+      return await fetch(path, { ...init, cache: "no-store" });
     } catch (problem) {
       if (!repeatable || init.signal?.aborted || attempt === ATTEMPTS) throw problem;
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS * attempt));
@@ -110,7 +111,13 @@ export function probeServer(): Promise<unknown> {
   return request("/version", { repeatable: false });
 }
 
-setInterval(() => isUnreachable.value && !document.hidden && probeServer().catch(() => {}), PROBE_MS);
+/** Each probe waits for the one before, so that they cannot pile up while the server is slow. */
+async function keepProbing(): Promise<void> {
+  if (isUnreachable.value && !document.hidden) await probeServer().catch(() => {});
+  setTimeout(() => void keepProbing(), PROBE_MS);
+}
+
+void keepProbing();
 
 /** The texts of a Warning header. Browsers give each byte of a header as one character. */
 function parseWarnings(header: string): string[] {

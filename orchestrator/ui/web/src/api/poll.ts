@@ -35,6 +35,8 @@ class Loader<T> {
   private timer = 0;
   private earliest = 0;
   private failures = 0;
+  /** How long the load before took; 0 if it failed. */
+  private lastTookMs = 0;
 
   constructor(
     private readonly getTask: () => Options & { load: () => Promise<T> },
@@ -67,7 +69,10 @@ class Loader<T> {
       (error: ApiError) => ({ error }),
     );
     if (this.isClosed) return;
-    const restMs = isCostly && !result.error ? Math.min(REST_FACTOR * (performance.now() - began), MAX_REST_MS) : 0;
+    const tookMs = result.error ? 0 : performance.now() - began;
+    // One slow load says nothing about the cost: it may have waited for a server that was starting.
+    const restMs = isCostly ? Math.min(REST_FACTOR * Math.min(tookMs, this.lastTookMs), MAX_REST_MS) : 0;
+    this.lastTookMs = tookMs;
     this.isBusy = false;
     this.earliest = began + Math.max(gapMs, restMs);
     this.failures = isTransient(result.error) ? this.failures + 1 : 0;

@@ -1,0 +1,98 @@
+"""How the web page paces its requests while the server is slow or does not answer."""
+
+import time
+
+import pytest
+from playwright.sync_api import expect
+
+from orchestrator import Cluster
+from tests.e2e.browser import WAIT_MS, create_login_link, launch_chromium, show_screen
+
+pytestmark = [pytest.mark.e2e, pytest.mark.nightly]
+
+INTERCEPT_REQUESTS = """
+    const send = fetch;
+    Object.assign(window, {requests: [], faults: {}});
+    window.fetch = async (path, options) => {
+        requests.push({path, cache: options.cache});
+        return (faults[path.split("?")[0]] ?? send)(path, options);
+    };
+"""
+"""Records each request. A function in ``faults`` answers the requests for its path in place of the server."""
+PROBLEMS_PATH = "/podium/v1/problems"
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with Cluster.start(serve=True) as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def browser():
+    with launch_chromium() as chromium:
+        yield chromium
+
+
+@pytest.fixture
+def page(browser, cluster):
+    """The screen "All kinds", on a clock that only the test advances."""
+    with browser.new_context(ignore_https_errors=True) as context:
+        page = context.new_page()
+        expect.set_options(timeout=WAIT_MS)
+        page.clock.install(time=time.time())
+        page.add_init_script(INTERCEPT_REQUESTS)
+        page.goto(create_login_link(cluster))
+        expect(page.get_by_role("option", name="kube-system")).to_be_attached()
+        show_screen(page, "browse")
+        expect(page.get_by_role("heading", name="All kinds")).to_be_visible()
+        page.clock.pause_at(time.time() + 20)
+        yield page
+
+
+def set_fault(page, path, script):
+    page.evaluate(f"path => {{ requests.length = 0; faults[path] = {script} }}", path)
+
+
+def count_requests(page, path):
+    return sum(request["path"].partition("?")[0] == path for request in page.evaluate("requests"))
+
+
+def test_no_request_waits_in_the_cache_for_an_equal_request_of_another_tab(page):
+    assert {request["cache"] for request in page.evaluate("requests")} == {"no-store"}
+
+
+def test_probes_do_not_pile_up_while_the_server_is_silent(page):
+    for path in ("/api", "/apis"):
+        set_fault(page, path, "() => Promise.reject(new TypeError())")
+    for path in ("/version", "/api/v1/secrets"):
+        set_fault(page, path, "() => new Promise(() => {})")
+    show_screen(page, "browse/-/v1/secrets")
+    page.clock.run_for(20_000)
+    assert count_requests(page, "/version") == 1
+
+
+def test_one_slow_response_does_not_delay_the_next_list_of_problems_but_two_do(page):
+    def finish_load(name):
+        page.clock.run_for(6000)
+        page.evaluate("notes => respond(Response.json({notes}))", [name])
+        expect(page.get_by_text(f"Note: {name}")).to_be_visible()
+        page.clock.run_for(3500)
+
+    set_fault(page, PROBLEMS_PATH, "() => new Promise(resolve => window.respond = resolve)")
+    show_screen(page, "")
+    finish_load("first")
+    assert count_requests(page, PROBLEMS_PATH) == 2
+    finish_load("second")
+    assert count_requests(page, PROBLEMS_PATH) == 2
+
+
+def test_the_warning_about_a_failing_list_ends_after_the_user_has_left_that_list(page):
+    set_fault(page, "/api/v1/nodes", "() => new Response('', {status: 503})")
+    page.clock.resume()
+    show_screen(page, "nodes")
+    expect(page.locator(".lost[role=alert]")).to_be_visible()
+    show_screen(page, "browse")
+    expect(page.get_by_role("heading", name="All kinds")).to_be_visible()
+    page.clock.run_for(16_000)
+    expect(page.locator(".lost[role=alert]")).to_be_hidden()
