@@ -262,7 +262,8 @@ def test_a_reader_is_offered_no_changes(browser: Browser, daemon: Daemon) -> Non
 def test_the_screens_are_accessible_and_fit(browser: Browser, daemon: Daemon, width: int) -> None:
     page = log_in(browser, daemon, width=width)
     web = "object/apps/v1/deployments/default/web"
-    for screen in ("", "workloads", "nodes", "timeline", "browse", "actors", web, f"{web}?tab=Why"):
+    tabs = (f"{web}?tab=Why", f"{web}?tab=History&status=true")
+    for screen in ("", "workloads", "nodes", "timeline", "browse", "actors", web, *tabs):
         page.goto(page.url.split("/ui/")[0] + f"/ui/{screen}")
         page.get_by_role("heading", level=1).wait_for()
         page.wait_for_timeout(500)

@@ -21,7 +21,7 @@ export function Text({ value, extensions, onMake, onChange, version }: TextPrope
   listener.current = onChange;
   useLayoutEffect(() => {
     const report = EditorView.updateListener.of(({ docChanged, state }) => docChanged && listener.current?.(state.doc.toString()));
-    const state = EditorState.create({ doc: value, extensions: [basicSetup, yaml(), EditorView.contentAttributes.of({ "aria-label": "YAML" }), report, ...extensions] });
+    const state = EditorState.create({ doc: value, extensions: [basicSetup, yaml(), EditorView.contentAttributes.of({ "aria-label": "YAML", tabindex: "0" }), report, ...extensions] });
     const view = new EditorView({ state, parent: box.current! });
     onMake?.(view);
     return () => view.destroy();

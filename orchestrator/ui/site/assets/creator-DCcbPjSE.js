@@ -1,4 +1,4 @@
-import{B as e,H as t,_ as n,c as r,d as i,s as a,u as o,v as s,y as c}from"./index-V4LeaLif.js";import{f as l,g as u,n as d,u as f}from"./text-CeFpGDoI.js";import{t as p}from"./completion-CTIYMHqd.js";var m={Deployment:`apiVersion: apps/v1
+import{B as e,H as t,_ as n,c as r,d as i,s as a,u as o,v as s,y as c}from"./index-D5lxkjjA.js";import{f as l,g as u,n as d,u as f}from"./text-wCqfmu_x.js";import{t as p}from"./completion-CFvzEz3s.js";var m={Deployment:`apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: hello
