@@ -5,16 +5,13 @@ from __future__ import annotations
 import asyncio
 import math
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from actors._core.loops import Loops
 from actors.durable.isolation import call_for_keys, convert_failure, fail_waiters
 from actors.durable.store import Change, Store, Stored
 from actors.errors import KeyRefused, StoreFailed
 from actors.log import log
-
-if TYPE_CHECKING:
-    from actors._core.cell import Cell
 
 NOTIFICATIONS_PER_TURN = 256
 """How many actors are notified of a commit, or get their state, before the event loop runs other callbacks."""
@@ -50,6 +47,17 @@ class JournalEntry:
         self.callbacks.clear()
 
 
+class ErasedKey(Protocol):
+    """The cell of a key that is being erased."""
+
+    name: str
+
+    @property
+    def parent(self) -> object: ...
+
+    def is_dead(self) -> bool: ...
+
+
 class Journal:
     """The changes of a system's actors on their way to the store."""
 
@@ -69,7 +77,7 @@ class Journal:
         self.mark_scanner: Any = None  # created by ``wakeups`` for the first ``Keyed``
         self.due_marks: dict[str, list[str]] = {}
         """The store keys of the due wake-up marks that the last scan found, by the state key of their actor."""
-        self.erasing: dict[str, Cell] = {}
+        self.erasing: dict[str, ErasedKey] = {}
         """The keys that have a tombstone until their erased instance has stopped, by their state keys."""
         self.doubtful_name = ""
         """The name of a system on a shared store that looks random, until something is found under that name."""
