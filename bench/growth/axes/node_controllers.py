@@ -17,6 +17,7 @@ RANGE_ASSIGNMENT = (
     "needs_pod_cidr",
     "_has_unpublished_networks",
     "iter_used_networks",
+    "_list_used_texts",
     "iter_reached_networks",
 )
 
