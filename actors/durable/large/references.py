@@ -20,13 +20,15 @@ def is_exposed(container: dict[Any, Any], key: Any) -> bool:
     """Whether anything besides ``container`` leads to a mutable part of its value at ``key``."""
     parts = [(container[key], False)]
     while parts:
-        is_shared = _count_references(parts[-1]) > _UNSHARED
+        has_other_owner = _count_references(parts[-1]) > _UNSHARED
         part, has_shared_parent = parts.pop()
         is_mutable, members = _describe(part)
-        is_shared |= has_shared_parent
-        if is_mutable and (is_shared or getweakrefcount(part)):
+        has_other_owner |= has_shared_parent
+        if is_mutable and (has_other_owner or getweakrefcount(part)):
             return True
-        parts += [(member, is_shared) for member in members if type(member) not in SCALAR_TYPES]
+        if hasattr(part, "__dict__") and is_shared(part, "__dict__"):  # The application has kept ``vars(part)``.
+            return True
+        parts += [(member, has_other_owner) for member in members if type(member) not in SCALAR_TYPES]
         del members
     return False
 

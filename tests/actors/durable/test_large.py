@@ -198,7 +198,22 @@ async def test_a_value_that_the_actor_has_kept_is_saved_when_it_changes(cls, kee
     assert (await run(store, cls=ledger))[1].notes == [7, 7]
 
 
-@pytest.mark.parametrize("cls", [Entry, Frozen, Model])
+@dataclass
+class Record:
+    notes: list[int] = field(default_factory=list)
+
+
+@pytest.mark.parametrize("cls", [Record, Frozen, Model])
+async def test_a_change_through_the_kept_attribute_dict_of_a_value_is_saved(cls):
+    def keep(actor):
+        actor.kept = vars(actor.entries.setdefault(1, cls()))
+
+    store, ledger = MemoryStore(), define_class(LargeDict[int, cls])
+    await run(store, keep, lambda actor: actor.kept.update(notes=[7]), cls=ledger)
+    assert (await run(store, cls=ledger))[1].notes == [7]
+
+
+@pytest.mark.parametrize("cls", [Entry, Record, Frozen, Model])
 async def test_a_value_that_nobody_has_kept_is_no_longer_examined(cls):
     counts = []
 
