@@ -207,9 +207,9 @@ def _lacks_probe(snapshot: Snapshot, service: View) -> bool:
     )
 
 
-def _merge_notes(alike: list[tuple[Subject, RootCause]]) -> str:
+def _merge_notes(causes: list[tuple[Subject, RootCause]]) -> str:
     """One note, which quotes the diagnosis of the first object, and names the other objects."""
-    (first, cause), *others = alike
+    (first, cause), *others = causes
     sentence = cause.sentence.replace(first.title, first.full_title, 1)
     return f"{sentence}; likewise {format_names(other.full_title for other, _ in others)}" if others else sentence
 
