@@ -144,9 +144,10 @@ def _describe_zone(value: datetime | time) -> Any:
 def _pair_members(value: Any, decoded: Any) -> Iterable[tuple[str, Any, Any]] | None:
     """The path and both versions of each member of two containers or records of the same shape; otherwise None."""
     if isinstance(value, dict) and isinstance(decoded, dict) and len(value) == len(decoded):
-        if value.keys() == decoded.keys():
-            return (("[]", item, decoded[key]) for key, item in value.items())
-        return (("[]", *pair) for pair in zip(value.items(), decoded.items(), strict=True))
+        return (
+            ("[]", item, decoded[key]) if key in decoded else ("[]", (key, item), decoded_entry)
+            for (key, item), decoded_entry in zip(value.items(), decoded.items(), strict=True)
+        )
     cls = type(value)
     if cls is not type(decoded) and not (is_pydantic_model(cls) and _is_parametrization(type(decoded), cls)):
         return None

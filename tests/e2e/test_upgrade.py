@@ -131,6 +131,8 @@ async def test_the_members_of_an_older_release_are_upgraded_only_together(releas
         await run_podium(release_tree, *up)
         async with writer.connect() as client:
             await client.create(CONFIGMAPS, {"metadata": {"name": "early"}}, "default")
+        record = writer.member_dir / "incarnation.json"  # A member learns the others' ports a second after the start.
+        await wait_until(lambda: not record.exists() or len(json.loads(record.read_text()).get("peers", {})) == 2)
         await run_podium(CURRENT_TREE, "down", "--data-dir", writer.member_dir)
         with pytest.raises(AssertionError) as failure:
             await run_podium(CURRENT_TREE, *up)

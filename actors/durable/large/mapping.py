@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, MutableMapping
-from typing import Any, TypeVar
+from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
+from typing import Any, Self, TypeVar
 
 from actors.encoding.custom_types import SCALAR_TYPES
 
@@ -67,9 +67,46 @@ class LargeDict(MutableMapping[K, V]):
     def __reduce__(self) -> tuple[Any, ...]:
         return LargeDict, (dict(self),)
 
+    def __or__(self, other: Mapping[K, V]) -> LargeDict[K, V]:
+        return LargeDict({**self, **other})
+
+    def __ror__(self, other: Mapping[K, V]) -> dict[K, V]:
+        return {**other, **self}
+
+    def __ior__(self, other: Mapping[K, V] | Iterable[tuple[K, V]]) -> Self:
+        self.update(other)
+        return self
+
+    def copy(self) -> LargeDict[K, V]:
+        """A shallow copy, which reads every entry."""
+        return LargeDict(self)
+
+    def keys(self) -> KeysView[K]:
+        return self._data.keys()
+
+    def values(self) -> _Values[V]:
+        return _Values(self)
+
+    def items(self) -> _Items[K, V]:
+        return _Items(self)
+
     def popitem(self) -> tuple[K, V]:
         """Remove and return the newest entry."""
         key, value = self._data.popitem()
         self._data[key] = value
         del self[key]
         return key, value
+
+
+class _Values(ValuesView[V]):
+    _mapping: LargeDict[Any, V]
+
+    def __reversed__(self) -> Iterator[V]:
+        return (self._mapping[key] for key in reversed(self._mapping))
+
+
+class _Items(ItemsView[K, V]):
+    _mapping: LargeDict[K, V]
+
+    def __reversed__(self) -> Iterator[tuple[K, V]]:
+        return ((key, self._mapping[key]) for key in reversed(self._mapping))

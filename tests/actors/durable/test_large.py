@@ -2,6 +2,7 @@
 
 import asyncio
 import copy
+import operator
 import random
 import weakref
 from collections import Counter, defaultdict
@@ -297,6 +298,28 @@ async def test_a_new_class_whose_start_completes_the_state_keeps_its_entries(mig
     entries = await run(store, lambda actor: actor.added.update({1: 1}), cls=New)
     assert await run(store, lambda actor: added.update(actor.added), cls=New) == entries
     assert added == {1: 1}
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda actor: actor.entries.copy()[1].notes.append(1),
+        lambda actor: (actor.entries | {7: Entry()})[1].notes.append(1),
+        lambda actor: ({7: Entry()} | actor.entries)[1].notes.append(1),
+        lambda actor: setattr(actor, "entries", actor.entries | {1: Entry(), 7: Entry()}),
+        lambda actor: setattr(actor, "entries", operator.ior(actor.entries, [(1, Entry()), (7, Entry())])),
+        lambda actor: next(reversed(actor.entries.values())).notes.append(1),
+        lambda actor: next(reversed(actor.entries.items()))[1].notes.append(1),
+        lambda actor: actor.entries.pop(next(reversed(actor.entries.keys()))),
+    ],
+)
+async def test_copies_unions_and_reversed_views_change_what_they_change_in_a_dict(change):
+    store = MemoryStore()
+    await run(store, fill(3))
+    await run(store, change)
+    expected = await run(MemoryStore(), fill(3), change, cls=define_class(dict[int, Entry]))
+    assert list((await run(store)).items()) == list(expected.items())
+    assert expected != {key: Entry(key) for key in range(3)}
 
 
 async def test_a_change_after_a_commit_in_the_same_handler_is_saved():
