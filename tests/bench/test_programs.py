@@ -17,7 +17,6 @@ BENCHMARKS = {
     # The arguments, a pattern of the output, and the required programs.
     "actors": ("--only podium --runs 1 --rounds 1 --cases ask", r"podium.*\d", ""),
     "actors.remote": ("--runs 1", r"remote_ask_64 +\d", ""),
-    "actors.state": ("--entries 20 --seconds 0", r"LargeDict Write +\d", ""),
     "api": ("--seconds 1 --rounds 1 --cells get patch", r"patch.*\d", "wrk"),
     "containers": ("--pods 2 --rounds 1", r"\d", "docker"),
     "embedded_pod": ("--rounds 1", r"ratio \d", "docker"),
@@ -25,6 +24,7 @@ BENCHMARKS = {
     "endpoints": ("--services 3 --changes 3", r"median_ms \d", "nft"),
     "etcd.grpc_clients": ("--nodes 2 --pods 10 --rounds 1", r"deleted pod.* \d\.\d\d", "etcd"),
     "etcd": ("--nodes 2 --pods 10 --rounds 1", r"3 on etcd +\d", "etcd"),
+    "features": ("--scale 0.001 --rounds 1 --seconds 0.01", r"(?s)`get pods` \| \d.*Cluster: get \|", ""),
     "growth": ("deployments", r"deployments +\d", ""),
     "kubelet": ("--pods 2 --samples 1 --rounds 1", r"Job complete, s +\d", "containerd nft"),
     "idle": ("--minutes 1 --nodes 1 --runtime simulated", r"minute 1: .*\{1: \d", ""),
@@ -88,6 +88,7 @@ def test_a_benchmark_reports_its_figures(name, folder):
         ("actors --only podium,pykkka", "found pykkka"),
         ("actors --cases ask,tel", "found tel"),
         ("embedding --rounds 0", "at least 1"),
+        ("features why nothing-of-the-kind", "no title matches 'nothing-of-the-kind'"),
         ("scheduler --scale 0", "above 0"),
         ("soak --writes -5", "at least 1"),
         ("stalls YAML nothing-of-the-kind", "no title contains 'nothing-of-the-kind'"),
