@@ -13,6 +13,7 @@ from orchestrator.client.nodes.sessions import STDOUT, OpenLog, Output, SessionF
 from orchestrator.client.nodes.usage import ContainerTermination, NodeStats
 from orchestrator.kubelet.messages import StopPods
 from orchestrator.kubelet.node.objects import LEASE_NAMESPACE
+from orchestrator.kubelet.probes.prober import ProbeResult
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from tests.kubelet.harness import KubeletHarness
@@ -144,6 +145,20 @@ async def test_a_container_that_fails_its_liveness_probe_is_restarted(node: PodL
     await node.create(container(livenessProbe={"tcpSocket": {"port": 80}, "periodSeconds": 1, "failureThreshold": 2}))
     status = (await node.status(after=9.0))["containerStatuses"][0]
     assert status["restartCount"] == 1
+
+
+async def test_a_probe_that_errors_neither_restarts_a_container_nor_makes_it_ready(node: PodLifecycleHarness) -> None:
+    class ErringProber:
+        does_io = False
+
+        async def run_probe(self, *arguments, **options):
+            return ProbeResult(False, "unexpected EOF", errored=True, has_response=True)
+
+    await node.start_kubelet(prober=ErringProber())
+    probe = {"httpGet": {"port": 80}, "periodSeconds": 1, "failureThreshold": 1}
+    await node.create(container(livenessProbe=probe, readinessProbe=probe))
+    status = (await node.status(after=9.0))["containerStatuses"][0]
+    assert (status["restartCount"], status["started"], status["ready"]) == (0, True, False)
 
 
 async def test_a_start_delay_is_seen_as_pending(node: PodLifecycleHarness) -> None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
-from collections.abc import AsyncIterable, Awaitable, Callable
+from collections.abc import AsyncIterable, AsyncIterator, Callable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import quote
@@ -31,11 +33,11 @@ URL_CHARACTERS = "%/?=&:@!$'()*+,;[]"
 class ProbeResponse(NamedTuple):
     status: int
     location: str | None
-    body: bytes
+    body: AsyncIterable[bytes]
 
 
-async def probe_http(get: HttpGet, port: int, ip: str) -> ProbeResult:
-    """Run an HTTP probe. A redirect to another host counts as success, with a warning."""
+async def probe_http(get: HttpGet, port: int, ip: str, seconds: float) -> ProbeResult:
+    """Run an HTTP probe. A redirect to another host counts as success, with a warning. Raises ``TimeoutError``."""
     import aiohttp
     from yarl import URL
 
@@ -45,7 +47,9 @@ async def probe_http(get: HttpGet, port: int, ip: str) -> ProbeResult:
     url = URL(f"{get.scheme.lower()}://{_join_host_port(host, port)}{target}", encoded=True)
     if get.protocol == "HTTP2":
         try:
-            return await _get_following_redirects(_get_over_http2, url, probe_headers(get))
+            return await _get_following_redirects(_get_over_http2, url, probe_headers(get), seconds)
+        except TimeoutError:
+            raise
         except OSError as failure:
             return ProbeResult(False, f'Get "{url}": {explain_connect_error(failure, host, port)}')
     connector = aiohttp.TCPConnector(ssl=False, force_close=True)
@@ -53,7 +57,7 @@ async def probe_http(get: HttpGet, port: int, ip: str) -> ProbeResult:
         async with aiohttp.ClientSession(
             connector=connector, skip_auto_headers=("Accept", "Accept-Encoding")
         ) as session:
-            return await _get_following_redirects(partial(_get_over_http1, session), url, probe_headers(get))
+            return await _get_following_redirects(partial(_get_over_http1, session), url, probe_headers(get), seconds)
     except aiohttp.ClientConnectorError as failure:
         return ProbeResult(False, f'Get "{url}": {explain_connect_error(failure.os_error, host, port)}')
     except (aiohttp.ClientError, ValueError) as failure:
@@ -72,7 +76,6 @@ def explain_connect_error(error: OSError, host: str, port: int) -> str:
 
 
 async def _read_body(chunks: AsyncIterable[bytes]) -> bytes:
-    """Read to the end or to ``MAX_BODY_BYTES``, so that a probe times out if the body hangs before that."""
     body = b""
     async for chunk in chunks:
         body += chunk
@@ -81,13 +84,16 @@ async def _read_body(chunks: AsyncIterable[bytes]) -> bytes:
     return body[:MAX_BODY_BYTES]
 
 
-async def _get_over_http1(session: aiohttp.ClientSession, url: URL, headers: CIMultiDict[str]) -> ProbeResponse:
+@asynccontextmanager
+async def _get_over_http1(
+    session: aiohttp.ClientSession, url: URL, headers: CIMultiDict[str]
+) -> AsyncIterator[ProbeResponse]:
     async with session.get(url, headers=headers, allow_redirects=False) as response:
-        body = await _read_body(response.content.iter_any())
-        return ProbeResponse(response.status, response.headers.get("Location"), body)
+        yield ProbeResponse(response.status, response.headers.get("Location"), response.content.iter_any())
 
 
-async def _get_over_http2(url: URL, headers: CIMultiDict[str]) -> ProbeResponse:
+@asynccontextmanager
+async def _get_over_http2(url: URL, headers: CIMultiDict[str]) -> AsyncIterator[ProbeResponse]:
     """Send a request in HTTP/2 without TLS, on a connection of its own. Raises ``OSError``."""
     from orchestrator.http.http2.client import Http2Client
 
@@ -99,28 +105,42 @@ async def _get_over_http2(url: URL, headers: CIMultiDict[str]) -> ProbeResponse:
     try:
         connection = await client.get_connection(url.host or "", url.port or 0)
         async with await connection.request("GET", url.raw_path_qs, headers, b"") as response:
-            return ProbeResponse(response.status, response.headers.get("Location"), await _read_body(response.content))
+            yield ProbeResponse(response.status, response.headers.get("Location"), response.content)
     finally:
         await client.close()
 
 
 async def _get_following_redirects(
-    send_request: Callable[[URL, CIMultiDict[str]], Awaitable[ProbeResponse]], first_url: URL, headers: CIMultiDict[str]
+    send_request: Callable[[URL, CIMultiDict[str]], AbstractAsyncContextManager[ProbeResponse]],
+    first_url: URL,
+    headers: CIMultiDict[str],
+    seconds: float,
 ) -> ProbeResult:
-    url = first_url
+    url, deadline = first_url, asyncio.get_running_loop().time() + seconds
     for _ in range(MAX_REDIRECTS):
-        response = await send_request(url, headers)
-        location = response.location if response.status in REDIRECT_CODES else None
-        target = url.join(type(url)(location)) if location else None
-        if target is None or target.host != first_url.host:
-            return _result_for_status(response.status, response.body)
+        async with AsyncExitStack() as stack:
+            async with asyncio.timeout_at(deadline):
+                response = await stack.enter_async_context(send_request(url, headers))
+            location = response.location if response.status in REDIRECT_CODES else None
+            target = url.join(type(url)(location)) if location else None
+            if target is None or target.host != first_url.host:
+                return await _judge_response(response, deadline)
         if target.is_absolute() and location is not None and "//" in location.partition("?")[0]:
             headers.popall("Host", None)  # The configured Host header was meant for the original URL.
         url = target
     return ProbeResult(False, f'Get "{url}": stopped after {MAX_REDIRECTS} redirects')
 
 
-def _result_for_status(status: int, body: bytes) -> ProbeResult:
+async def _judge_response(response: ProbeResponse, deadline: float) -> ProbeResult:
+    """As in Kubernetes, a response whose body hangs or breaks off is neither a success nor a failure."""
+    import aiohttp
+
+    try:
+        async with asyncio.timeout_at(deadline):
+            status, body = response.status, await _read_body(response.body)
+    except (OSError, aiohttp.ClientError) as failure:
+        message = str(failure) or "the body of the response did not end within the timeout"
+        return ProbeResult(False, message, errored=True, has_response=True)
     if not 200 <= status < 400:
         return ProbeResult(False, f"HTTP probe failed with statuscode: {status}", has_response=True)
     if status < 300:

@@ -161,7 +161,8 @@ class ProbeManager:
         if due.kind is not schedule.ProbeKind.READINESS and pod_state.observed.terminating_since is not None:
             return False
         if result.errored:
-            text = f"{due.kind.value.capitalize()} probe errored and resulted in unknown state: {result.message}"
+            state = "failure" if result.has_response else "unknown"
+            text = f"{due.kind.value.capitalize()} probe errored and resulted in {state} state: {result.message}"
             self._reporter.warning(pod_state, "Unhealthy", text, container.name)
             return False
         now = self._clock.time()

@@ -44,8 +44,11 @@ class NetworkProber:
             async with self._hold_start_slot(), self._command_slots:
                 return await self._run_exec_probe(container, probe.exec.command, container_id, seconds)
         try:
-            async with self._slots if seconds < UNLIMITED_SECONDS else self._hook_slots, asyncio.timeout(seconds):
-                return await self._run_network_probe(container, probe, ip or self._host, seconds)
+            async with self._slots if seconds < UNLIMITED_SECONDS else self._hook_slots:
+                if (get := probe.http_get) is not None:
+                    return await probe_http(get, resolve_port(container, get.port), ip or self._host, seconds)
+                async with asyncio.timeout(seconds):
+                    return await self._run_network_probe(container, probe, ip or self._host, seconds)
         except TimeoutError:
             return ProbeResult(False, f"no response within {seconds:g}s")
         except (OSError, RuntimeFailure, ValueError) as failure:
@@ -61,8 +64,6 @@ class NetworkProber:
             yield
 
     async def _run_network_probe(self, container: Container, probe: Probe, ip: str, seconds: float) -> ProbeResult:
-        if probe.http_get is not None:
-            return await probe_http(probe.http_get, resolve_port(container, probe.http_get.port), ip)
         if probe.tcp_socket is not None:
             host, port = probe.tcp_socket.host or ip, resolve_port(container, probe.tcp_socket.port)
             try:

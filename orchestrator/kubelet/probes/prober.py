@@ -25,7 +25,7 @@ class ProbeResult(msgspec.Struct, frozen=True):
     until: float = 0.0
     """Unix seconds until which a success is guaranteed, unless the runtime reports a change."""
     errored: bool = False
-    """Whether the runtime could not run the probe. Such a result counts neither as a success nor as a failure."""
+    """Whether the probe could not be run to its end. Such a result counts neither as a success nor as a failure."""
     has_response: bool = False
     """Whether a failed HTTP probe got a response. For a hook, any response is a success."""
 

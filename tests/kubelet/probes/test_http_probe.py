@@ -14,6 +14,7 @@ from aiohttp import web
 
 from orchestrator.http.server import DualProtocolServer
 from orchestrator.kubelet.pods.pod import HttpGet
+from orchestrator.kubelet.probes import http_probe
 from orchestrator.kubelet.probes.http_probe import MAX_BODY_BYTES, probe_headers, probe_http
 from orchestrator.kubelet.probes.prober import ProbeResult
 from orchestrator.pki.certificates import make_ca, make_serving_cert
@@ -50,7 +51,7 @@ async def port() -> AsyncIterator[int]:
 
 
 async def run_http_probe(path: str, port: int, **fields: object) -> ProbeResult:
-    return await probe_http(HttpGet(port, path, **fields), port, "127.0.0.1")  # type: ignore[arg-type]
+    return await probe_http(HttpGet(port, path, **fields), port, "127.0.0.1", 30.0)
 
 
 async def test_codes_from_200_to_399_are_successes(port: int) -> None:
@@ -144,19 +145,28 @@ async def test_the_protocol_http2_is_spoken_without_an_upgrade(port: int) -> Non
     assert not (await run_http_probe("/code/200", port, protocol="HTTP2")).success
 
 
+@pytest.mark.parametrize("hangs", [False, True])
 @pytest.mark.parametrize(("size", "succeeds"), [(10, False), (MAX_BODY_BYTES, True)])
-async def test_a_probe_reads_the_body_to_its_end_or_to_the_limit(size, succeeds):
+async def test_a_body_that_stops_before_the_limit_is_neither_a_success_nor_a_failure(size, succeeds, hangs):
+    loop, offset = asyncio.get_running_loop(), [0.0]
+    read_body, read_time = http_probe._read_body, loop.time
+
     async def send_part(reader, writer):
         await reader.readuntil(b"\r\n\r\n")
         writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: 100000\r\n\r\n" + bytes(size))
-        await reader.read()
+        await (reader.read() if hangs else has_head.wait())
         writer.close()
 
-    async with await asyncio.start_server(send_part, "127.0.0.1", 0) as server:
-        port = server.sockets[0].getsockname()[1]
-        probe = asyncio.create_task(probe_http(HttpGet(port=port), port, "127.0.0.1"))
-        await asyncio.wait([probe], timeout=10 if succeeds else 0.1)
-        assert probe.done() == succeeds
-        probe.cancel()
-        await asyncio.wait([probe])
-        await settle()
+    async def read_late(chunks):
+        has_head.set()
+        offset[0] = 60.0 if hangs and not succeeds else 0.0
+        return await read_body(chunks)
+
+    has_head = asyncio.Event()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(loop, "time", lambda: read_time() + offset[0])
+        patch.setattr(http_probe, "_read_body", read_late)
+        async with await asyncio.start_server(send_part, "127.0.0.1", 0) as server:
+            result = await run_http_probe("/", server.sockets[0].getsockname()[1])
+            await settle()
+    assert (result.success, result.errored, result.has_response) == (succeeds, not succeeds, not succeeds)
