@@ -172,7 +172,7 @@ class ClusterConfig:
     expose_host_ports: bool | None = field(default=None, kw_only=True)
     """Whether the first node's host ports also answer at the network address in ``listen``.
 
-    The default is true, except in clusters that were created by a release without this setting.
+    The default of a new cluster is true. An upgrade does not change a cluster's default.
     """
     delays: bool = field(default=False, kw_only=True)
     """For tests: whether writes take effect as late as they usually do in Kubernetes. It implies ``faults``."""
