@@ -1,7 +1,7 @@
 """Which plugins of a profile run at which extension point, by Kubernetes' rules for ``profiles[].plugins``.
 
 A plugin is one class here: a filter includes what upstream does in PreFilter, Reserve and PreBind, a score includes
-PreScore. A configuration may name those points; the names are checked, but only the filter and score points decide.
+PreScore. A configuration may name those points; their names are checked, but they turn no plugin on or off.
 """
 
 from __future__ import annotations
