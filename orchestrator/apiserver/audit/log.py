@@ -1,4 +1,4 @@
-"""The log file: a thread encodes and writes the events, so that no request waits for the disk."""
+"""The log file: a thread encodes and writes the events, so that requests wait only for a disk that is far behind."""
 
 from __future__ import annotations
 
@@ -18,7 +18,9 @@ from orchestrator.apiserver.audit.settings import LogSettings
 from orchestrator.private_files import create_private_directory, open_private_file, restrict_to_owner
 
 MAX_BUFFERED_EVENTS = 10_000
-"""The most events that may wait for the writer thread. More are dropped, and their number is logged."""
+"""The most events that may wait for the writer thread. Beyond them, the server waits too."""
+STALL_SECONDS = 1.0
+"""If no event is written for this long, the server goes on, and drops events until one is."""
 ERROR_LOG_SECONDS = 60.0
 """The minimum time between two log entries about the same error."""
 DAY_SECONDS = 86_400
@@ -48,15 +50,18 @@ class AuditLog:
         self._lines: queue.Queue[EventEncoder | None] = queue.Queue(MAX_BUFFERED_EVENTS)
         self._thread: threading.Thread | None = None
         self._error_log = RateLimitedErrorLog()
+        self._is_stalled = False
 
     def put(self, line: EventEncoder) -> None:
-        """Have an event written. Never waits."""
+        """Have an event written. Blocks while the buffer is full, so that a burst of requests cannot hide one."""
         if self._thread is None:
             self._thread = threading.Thread(target=self._write_queued_events, name="audit-log", daemon=True)
             self._thread.start()
         try:
-            self._lines.put_nowait(line)
+            self._lines.put(line, block=not self._is_stalled, timeout=STALL_SECONDS)
+            self._is_stalled = False
         except queue.Full:
+            self._is_stalled = True
             self._error_log.add("audit events are dropped, because the disk is too slow")
             self._report_loss("the disk is too slow")
 

@@ -1,9 +1,12 @@
 from __future__ import annotations
 
 import gzip
+import threading
 from pathlib import Path
 
-from orchestrator.apiserver.audit.log import DAY_SECONDS, MEGABYTE
+from orchestrator.apiserver.audit import log
+from orchestrator.apiserver.audit.log import DAY_SECONDS, MEGABYTE, AuditLog
+from orchestrator.apiserver.audit.settings import LogSettings
 from tests.apiserver.audit.log_lines import TickingClock, write_lines
 
 LINE = b"x" * (MEGABYTE // 2 + 1)
@@ -48,3 +51,26 @@ def test_old_files_are_compressed(tmp_path: Path) -> None:
 def test_a_full_disk_stops_nothing(tmp_path: Path) -> None:
     (tmp_path / "audit.log").mkdir()
     assert write_lines(tmp_path, b"a", b"b") == ["audit.log"]
+
+
+def test_a_burst_that_outruns_the_disk_loses_no_event(tmp_path, monkeypatch):
+    monkeypatch.setattr(log, "MAX_BUFFERED_EVENTS", 1)
+    monkeypatch.setattr(log, "STALL_SECONDS", 60.0)
+    lines = [b"%d\n" % number for number in range(200)]
+    write_lines(tmp_path, *lines)
+    assert (tmp_path / "audit.log").read_bytes() == b"".join(lines)
+
+
+def test_a_disk_that_hangs_holds_the_server_only_once(tmp_path, monkeypatch):
+    monkeypatch.setattr(log, "MAX_BUFFERED_EVENTS", 1)
+    reasons, has_begun, has_recovered = [], threading.Event(), threading.Event()
+    audit_log = AuditLog(LogSettings(str(tmp_path / "audit.log")), report=reasons.append)
+    audit_log.put(lambda: has_begun.set() or (has_recovered.wait() and b"a"))
+    has_begun.wait()
+    for line, seconds in ((b"b", 0.0), (b"c", 0.0), (b"d", 3600.0)):
+        monkeypatch.setattr(log, "STALL_SECONDS", seconds)
+        audit_log.put(lambda line=line: line)
+    has_recovered.set()
+    audit_log.close()
+    assert (tmp_path / "audit.log").read_bytes() == b"ab"
+    assert reasons[:2] == ["the disk is too slow"] * 2
