@@ -363,6 +363,7 @@ class System(Runtime):
         else:
             spec = child(what, *args, **options)
         restart_manager = parent.restart_manager or RestartManager(parent)
+        has_generated_name = not name
         if not name:
             name = _generate_child_name(restart_manager, kind or spec._get_kind().lower())
         if "/" in name:
@@ -371,6 +372,7 @@ class System(Runtime):
             raise NameTaken(name)
         path = f"{parent.path}/{name}" if parent.path else name
         cell = Cell(self, parent, name, path, spec)
+        cell.has_generated_name = has_generated_name
         self.cells[path] = restart_manager.children[name] = cell
         self.spawned += 1
         parent_waits = current.is_in_handler(parent)

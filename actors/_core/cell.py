@@ -117,6 +117,7 @@ class Cell:
         "frame",
         "handled",
         "handler_ended",
+        "has_generated_name",
         "hook_task",
         "idle_timer",
         "interrupted",
@@ -156,6 +157,7 @@ class Cell:
         self.system = system
         self.parent = parent
         self.name = name
+        self.has_generated_name = False  # whether it was spawned without a name, and got a number
         self._last_kind = ""  # the class of the last instance
         self.path = path
         self.spec = spec

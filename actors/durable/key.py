@@ -6,27 +6,32 @@ from actors._core.cell import Cell
 
 
 def state_key(cell: Cell) -> str:
-    """The path of the actor. Raises ``ValueError`` if it has a number instead of a name.
+    """The path of the actor. Raises ``ValueError`` if it or an ancestor has a number instead of a name.
 
     After a restart of the program, another actor may get the same number. In a store that systems share, the name of
     the system precedes the path, unless the actor belongs to a claimed key. In a worker process it is the path in the
     parent.
     """
     key = _find_parent_process_key(cell)
-    if has_generated_name(cell) or key == "":
-        raise ValueError(f"the state of {cell.path} is stored under its name: give it one")
+    if cell.has_generated_name or key == "":
+        raise ValueError(f"the state of {cell.path} is stored under its name: give it one, and each of its ancestors")
+    _check_ancestors(cell)
     if key is not None:
         return key
     claims = cell.system.claims
     return cell.path if claims is None or claims.holds(cell) else f"/{cell.system.name}/{cell.path}"
 
 
-def has_generated_name(cell: Cell) -> bool:
-    """Whether the actor was spawned without a name, and got a number."""
-    assert cell.parent is not None, "the root stores nothing"
-    numbers = cell.parent.restart_manager.numbers if cell.parent.restart_manager else {}
-    kind, _, number = cell.name.rpartition("-")
-    return number.isdecimal() and 0 < int(number) <= numbers.get(kind, 0)
+def _check_ancestors(cell: Cell) -> None:
+    """In a worker process, the parent process checks the ancestors of the placed actor."""
+    ancestor = cell
+    while ancestor.path not in cell.system.state_keys and ancestor.parent is not None:
+        ancestor = ancestor.parent
+        if ancestor.has_generated_name:
+            raise ValueError(
+                f"the state of {cell.path} is stored under its path, but the number of {ancestor.path} depends on the "
+                f"order of spawning: give that actor a name; name={ancestor.name!r} keeps what is already stored"
+            )
 
 
 def _find_parent_process_key(cell: Cell) -> str | None:

@@ -24,7 +24,6 @@ from actors.durable.reminders import Delivery, Reminders
 from actors.durable.snapshot import TOMBSTONE
 from actors.durable.state import REPLY_EVENT_PREFIXES, ActorState
 from actors.durable.store import Change, Stored
-from actors.durable.stranded import warn_about_unstable_key
 from actors.durable.wakeups import PREFIX, Wakeup, WakeupMark, parse_mark_key
 from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed, Unpackable
 from actors.exit import CRASHED, MOVED, NORMAL, Exit, describe_error
@@ -51,7 +50,6 @@ class StateSaver:
             raise RuntimeError(f"{type(actor).__qualname__} has durable fields, which need System(store=...)")
         self._cell = cell
         self._key = state_key(cell)
-        warn_about_unstable_key(cell)
         self._actor = actor
         self._journal: Journal = cell.system.journal
         self._lease = self._journal.lease

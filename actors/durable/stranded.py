@@ -7,7 +7,6 @@ import re
 
 from actors._core.cell import Cell
 from actors.durable.journal import Journal
-from actors.durable.key import has_generated_name
 from actors.durable.store import Change
 from actors.log import log, warn_once
 from actors.supervision import Keyed
@@ -23,18 +22,17 @@ _RANDOM_PART = re.compile(
 )
 
 
-def warn_about_unstable_key(cell: Cell, *, is_queue: bool = False) -> None:
-    """Warn if the next run of the program will probably store the state of ``cell`` under another key."""
+def warn_about_unstable_queue(cell: Cell) -> None:
+    """Warn if the next run of the program will probably store the jobs of ``cell`` under another key."""
     if cell.system.state_keys:  # In a worker process, the parent's names decide.
         return
     ancestor = cell
     while ancestor.parent is not None:
-        if isinstance(ancestor.parent.spec.factory, Keyed):
-            pass  # The application chooses its keys, and due work starts them.
-        elif has_generated_name(ancestor):
-            _warn(cell, f"the number in {ancestor.path!r} depends on the order of spawning: give that actor a name")
-        elif is_queue and looks_random(ancestor.name):
-            _warn(cell, f"the name {ancestor.name!r} looks random: use the same name in each run")
+        # The application chooses its keys, and due work starts them.
+        if not isinstance(ancestor.parent.spec.factory, Keyed) and looks_random(ancestor.name):
+            cause = f"the name {ancestor.name!r} looks random: use the same name in each run"
+            event = "stored state and work may not be found after a restart"
+            warn_once(event, (cell.kind, cause), actor=cell.path, cause=cause)
         ancestor = ancestor.parent
 
 
@@ -63,9 +61,3 @@ def record_left_jobs(cell: Cell, journal: Journal) -> None:
 def looks_random(name: str) -> bool:
     has_process_id = os.getpid() > 99 and str(os.getpid()) in re.findall(r"\d+", name)  # Replicas have small numbers.
     return has_process_id or bool(_RANDOM_PART.search(name.lower()))
-
-
-def _warn(cell: Cell, cause: str) -> None:
-    warn_once(
-        "stored state and work may not be found after a restart", (cell.kind, cause), actor=cell.path, cause=cause
-    )

@@ -13,7 +13,7 @@ from actors.durable.stranded import (
     belongs_to_one_system,
     record_left_jobs,
     warn_about_left_jobs,
-    warn_about_unstable_key,
+    warn_about_unstable_queue,
 )
 from actors.durable.wakeups import Wakeup, WakeupMark
 from actors.errors import StoreFailed
@@ -37,7 +37,7 @@ class JobStore:
         self._last_write: JournalEntry | None = None
         self._rate_key = RATE_PREFIX + state_key(cell)
         self._belongs_to_one_system = belongs_to_one_system(cell)
-        warn_about_unstable_key(cell, is_queue=True)
+        warn_about_unstable_queue(cell)
 
     async def load(self) -> list[JobRecord]:
         """All stored jobs in the order of their submission. Raises ``StoreFailed``."""

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from actors import Actor, Ask, Backoff, Down, Keyed, Ref, StartFailed, System
+from actors import Actor, Ask, Backoff, Down, Keyed, Ref, StartFailed, Supervisor, System, child
 from tests.actors.durable.accounts import Account, Deposit, Document, Note, Notes
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
@@ -90,3 +90,11 @@ async def test_an_actor_there_needs_a_name(tmp_path: Path) -> None:
         await system.spawn_node("far")
         with pytest.raises(StartFailed, match="give it one"):
             await system.spawn(Account, node="far")
+
+
+async def test_an_actor_there_needs_named_ancestors(tmp_path: Path) -> None:
+    """SEMANTICS 22.1"""
+    async with System(store=tmp_path / "bank.db") as system:
+        await system.spawn_node("far")
+        with pytest.raises(StartFailed, match="each of its ancestors"):
+            await system.spawn(Supervisor(children=[child(Account, name="ann", node="far")]))
