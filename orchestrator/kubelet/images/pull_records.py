@@ -54,15 +54,15 @@ class PullRecords:
 
     @cached_property
     def _stored(self) -> StoredRecords:
+        """Raises ``ImageFailure`` while the file is unreadable, because private images would count as preloaded."""
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=StoredRecords)
         except FileNotFoundError:
             return StoredRecords()
         except (OSError, msgspec.DecodeError) as failure:
-            log.warning(
-                "all pods may use the images that were pulled before", file=str(self._file), reason=str(failure)
-            )
-            return StoredRecords()
+            remedy = "delete the file to let all pods use the images that the node has"
+            message = f"cannot read which pods may use which image from {self._file} ({failure}); {remedy}"
+            raise ImageFailure("ErrImagePull", message) from failure
 
     async def may_use_cached(self, image: str, image_id: str, find_logins: FindLogins) -> bool:
         """Whether a pod may run an image that is present without asking the registry."""
@@ -120,8 +120,9 @@ class PullRecords:
             self._save()
 
     def forget_image(self, image_id: str) -> None:
-        if self._stored.grants.pop(image_id, None) is not None:
-            self._save()
+        with contextlib.suppress(ImageFailure):  # A grant for a deleted image does no harm.
+            if self._stored.grants.pop(image_id, None) is not None:
+                self._save()
 
     def _save(self) -> str:
         """Write the file. Returns the error, or "" on success."""

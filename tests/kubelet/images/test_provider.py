@@ -90,3 +90,15 @@ async def test_an_image_from_an_interrupted_pull_does_not_count_as_local(node, p
     with pytest.raises(ImageFailure):
         await node.provide(policy)
     assert (await node.provide("IfNotPresent", VALID)).was_pulled
+
+
+@pytest.mark.parametrize("policy", ["Always", "IfNotPresent", "Never"])
+async def test_damaged_records_open_no_image_until_they_are_deleted(node, policy):
+    await node.provide("IfNotPresent", VALID)
+    node.file.write_text("{")
+    with pytest.raises(ImageFailure, match=r"records\.json .* delete the file"):
+        await node.provide(policy)
+    PullRecords(node.file).forget_image(IMAGE_ID)
+    assert node.file.read_text() == "{"
+    node.file.unlink()
+    assert (await node.provide(policy)).id == IMAGE_ID
