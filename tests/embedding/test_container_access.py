@@ -1,12 +1,15 @@
 """``logs``, ``exec`` and ``port_forward`` on each runtime."""
 
 import asyncio
+import select
 import socket
 import subprocess
 import urllib.request
+from contextlib import suppress
 
 import pytest
 
+from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.testing.failure import build_overview
 from podium import Behaviour, Cluster, Rule, StatusError, Unmet
 from tests.e2e.images import BUSYBOX, IMAGE, require_docker
@@ -49,6 +52,7 @@ OPTIONS = {
     "process": {"images": {"busybox": BUSYBOX}},
     "docker": {},
 }
+ON_PROCESSES = pytest.mark.parametrize("site", [pytest.param("process", marks=pytest.mark.e2e)], indirect=True)
 pytestmark = pytest.mark.slow
 
 
@@ -113,6 +117,28 @@ def test_a_command_returns_its_output_and_exit_code(site):
         assert site.exec("service/web", ["busybox", "cat"], input="é" * 2**20).stdout == "é" * 2**20
         with pytest.raises(subprocess.TimeoutExpired):
             site.exec("service/web", ["busybox", "sleep", "60"], timeout=0.1)
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "0.0.0.0"])
+@ON_PROCESSES
+def test_a_forwarded_port_never_leads_to_a_server_of_the_machine(site, host):
+    with socket.create_server((host, 0)) as machine_server:
+        address = site.port_forward("pod/web", machine_server.getsockname()[1])
+        with socket.create_connection(address, timeout=5) as connection, suppress(ConnectionResetError):
+            assert connection.recv(1) == b""
+        assert select.select([machine_server], [], [], 0)[0] == []
+
+
+@ON_PROCESSES
+def test_a_forwarded_port_leads_to_a_server_on_the_localhost_of_the_pod(site):
+    pod, port = build_server("local"), find_free_port()
+    container = pod["spec"]["containers"][0]
+    container["command"][-1] = SERVE.replace("$POD_IP:8080", f"127.0.0.1:{port}")
+    container["readinessProbe"] = {"exec": {"command": ["busybox", "wget", "-qO-", f"127.0.0.1:{port}"]}}
+    pod["metadata"]["labels"] = {}
+    site.apply(pod)
+    site.wait("pod/local")
+    assert fetch_page(site.port_forward("pod/local", port)) == b"hello\n"
 
 
 def test_the_address_of_a_service_outlives_its_pod(site):

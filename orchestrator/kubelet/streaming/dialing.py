@@ -1,7 +1,7 @@
 """Connects to a port of a pod for port-forward: on its localhost if that is reachable, otherwise on its address.
 
 Development servers and databases often listen on localhost alone. A pod with a loopback address shares its localhost
-with the machine's other programs, so the address of that pod is tried first.
+with the machine's other programs, so only the pod's own servers are reached, unless it has ``hostNetwork``.
 """
 
 from __future__ import annotations
@@ -30,6 +30,14 @@ class NetworkNamespaceRuntime(Protocol):
 
     async def network_pid(self, pod_uid: str) -> int | None:
         """A process in the network of the pod; None if it has none on this machine."""
+
+
+@runtime_checkable
+class SharedNetworkRuntime(Protocol):
+    """A runtime whose pods may share the network of the machine without having asked for that."""
+
+    async def find_server(self, pod_uid: str, port: int) -> str | None:
+        """The address at which such a pod itself listens; None for other pods. Raises ``ConnectionRefusedError``."""
 
 
 @runtime_checkable

@@ -19,6 +19,7 @@ from orchestrator.kubelet.streaming.dialing import (
     LocalhostDialer,
     NetworkNamespaceRuntime,
     PodSocketRuntime,
+    SharedNetworkRuntime,
     connect_through_runtime,
     connect_to_pod,
 )
@@ -113,6 +114,10 @@ async def _open_stream(
             ip = sandbox.ip if sandbox is not None and sandbox.ip else host
             if sandbox is not None and isinstance(runtime, PodSocketRuntime) and os.geteuid() != 0:
                 return PortStream(*await connect_through_runtime(runtime, sandbox.id, ip, message.port))
+            if isinstance(runtime, SharedNetworkRuntime) and (
+                server := await runtime.find_server(message.pod_uid, message.port)
+            ):
+                return PortStream(*await connect_to_pod(server, message.port, None))
             pid = await runtime.network_pid(message.pod_uid) if isinstance(runtime, NetworkNamespaceRuntime) else None
             try:
                 return PortStream(*await connect_to_pod(ip, message.port, pid))

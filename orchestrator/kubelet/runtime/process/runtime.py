@@ -10,11 +10,13 @@ also at their ``mountPath``.
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import signal
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
@@ -276,6 +278,16 @@ class ProcessRuntime:
     async def network_pid(self, pod_uid: str) -> int | None:
         pod = self._pods.get(pod_uid)
         return None if pod is None or pod.link is None else await asyncio.to_thread(shim_pid, pod.folder)
+
+    async def find_server(self, pod_uid: str, port: int) -> str | None:
+        from orchestrator.kubelet.runtime.process.interception.exposure import find_listening_host
+
+        pod, pid = self._pods.get(pod_uid), await self.network_pid(pod_uid)
+        if pod is None or pod.config.host_network or not (address := ip_address(pod.sandbox.ip)).is_loopback:
+            return None
+        if pid is None or not (host := await asyncio.to_thread(find_listening_host, pid, address.packed, port)):
+            raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused")
+        return str(ip_address(host))
 
     async def remove_pod(self, pod_uid: str) -> None:
         if self.before_removal is not None:

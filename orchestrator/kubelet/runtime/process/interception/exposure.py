@@ -1,4 +1,7 @@
-"""Finds the servers of a container that other machines can reach, where the shim cannot intercept its calls."""
+"""Finds the servers of processes that share the machine's network, in the kernel's tables.
+
+Where the shim cannot intercept the calls of a container, it looks here for servers that other machines can reach.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from orchestrator.kubelet.runtime.process.shim_tree import children_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
 CHECK_SECONDS = 0.1
 TABLES = {"tcp": TCP, "tcp6": TCP, "udp": UDP, "udp6": UDP}
@@ -45,11 +48,28 @@ class ExposureWatch:
             raise NotKept(*exposed[name][:2])
 
 
+def find_listening_host(root: int, pod_host: bytes, port: int) -> bytes | None:
+    """The packed address of a pod's own TCP server: at ``pod_host``, or in a process below ``root``."""
+    hosts = {name: host for name, protocol, host, number, _ in _iter_servers() if (protocol, number) == (TCP, port)}
+    if pod_host in hosts.values():
+        return pod_host
+    held, _ = _list_held_sockets(_list_descendants([root]))
+    return next((host if any(host) else pod_host for name, host in hosts.items() if name in held), None)
+
+
 def _list_exposed_sockets() -> dict[str, tuple[str, int, int]]:
     """The protocol, port and user of the machine's servers outside of loopback, by their names in ``/proc/PID/fd``."""
     with open("/proc/sys/net/ipv4/ip_local_port_range", "rb") as file:
         first_client_port, last_client_port = map(int, file.read().split())
-    sockets = {}
+    return {
+        name: (protocol, port, user)
+        for name, protocol, host, port, user in _iter_servers()
+        if not (protocol == UDP and first_client_port <= port <= last_client_port) and not is_loopback(host)
+    }
+
+
+def _iter_servers() -> Iterator[tuple[str, str, bytes, int, int]]:
+    """The name in ``/proc/PID/fd``, protocol, packed address, port and user of each server of the machine."""
     for table, protocol in TABLES.items():
         try:
             with open(f"/proc/net/{table}", "rb") as file:
@@ -59,11 +79,7 @@ def _list_exposed_sockets() -> dict[str, tuple[str, int, int]]:
         for row in rows:
             words, _, digits = row[1].partition(b":")
             host = b"".join(int(words[i : i + 8], 16).to_bytes(4, sys.byteorder) for i in range(0, len(words), 8))
-            port = int(digits, 16)
-            is_client = protocol == UDP and first_client_port <= port <= last_client_port
-            if not is_client and not is_loopback(host.removeprefix(MAPPED_PREFIX)):
-                sockets[f"socket:[{int(row[9])}]"] = (protocol, port, int(row[7]))
-    return sockets
+            yield f"socket:[{int(row[9])}]", protocol, host.removeprefix(MAPPED_PREFIX), int(digits, 16), int(row[7])
 
 
 def _list_descendants(roots: Iterable[int]) -> list[int]:
