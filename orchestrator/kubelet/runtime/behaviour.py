@@ -156,9 +156,9 @@ class Rule(msgspec.Struct, frozen=True):
 
     def __post_init__(self) -> None:
         if self.value is not None and not self.label:
-            warnings.warn("Rule: value has no effect without label", stacklevel=2)
+            raise ValueError(f"the value {self.value!r} needs a label, without which the rule matches every pod")
         if "=" in self.label:
-            warnings.warn(f"Rule: no pod has the label {self.label!r}; pass label and value separately", stacklevel=2)
+            raise ValueError(f"no pod has the label {self.label!r}; pass label and value separately")
 
     def matches(self, image: str, labels: dict[str, str]) -> bool:
         if self.label:

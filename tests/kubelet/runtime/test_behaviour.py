@@ -124,8 +124,8 @@ def test_contradicting_fields_warn_at_the_callers_line(fields, message):
 
 
 @pytest.mark.parametrize("selector", [{"value": "web"}, {"label": "app=web"}])
-def test_a_rule_with_a_mistaken_label_warns(selector):
-    with pytest.warns(UserWarning, match="label"):
+def test_a_rule_with_a_mistaken_label_is_refused(selector):
+    with pytest.raises(ValueError, match="label"):
         Rule(Behaviour(), **selector)
 
 
