@@ -31,9 +31,9 @@ CONTROLLER_KEY = re.compile(
 ACCESS_CONTROL_NAME = re.compile(
     r"auth|jwt|source-range|(allow|deny|white|black|block)-?list|inbound-cidrs|policy$|policies|modsecurity"
     r"|middlewares|plugin|snippet|tls\.options|oidc|allowed_|(allow|block)-methods|client-ca|security-groups|waf"
-    r"|app-protect|skipper-(filter|predicate|routes)"
+    r"|app-protect|skipper-(filter|predicate|routes)|proxy-ssl-verify$"
 )
-"""Matches a part of the names of annotations that restrict clients, or that can."""
+"""Matches a part of the names of annotations that restrict clients or verify backends, or that can."""
 UNRESTRICTED_VALUES = ("", "false", "off")
 
 _BOOLEAN = "(?i:true|false|[tf01])", "true or false"

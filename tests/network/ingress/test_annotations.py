@@ -177,6 +177,7 @@ async def test_cors_allows_only_the_listed_origins(origins, allowed):
         ("podium", {"ingress.pomerium.io/allowed_users": "[ann]"}, "/admin", (403, 200)),
         ("nginx", PASSWORD, "/admin", (403, 200)),
         ("nginx", {"whitelist-source-range": "10.0.0.0/8"}, "/admin", (403, 200)),
+        ("nginx", {"proxy-ssl-verify": "on"}, "/admin", (403, 200)),
         ("nginx", {"auth-tls-secret": "default/ca"}, "/admin", (403, 403)),
         ("nginx", PASSWORD | {"use-regex": "true"}, "/(?!open)", (403, 403)),
         ("traefik", {"traefik.ingress.kubernetes.io/router.middlewares": "login@file"}, "/admin", (403, 200)),
