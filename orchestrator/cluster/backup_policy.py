@@ -12,9 +12,8 @@ S3_SCHEME = "s3://"
 KEEP_ALL = "all"
 RETENTION_WARNING = "older backups are not deleted"
 """The words by which the schedule recognizes this warning of ``podium backup create``."""
-UNENCRYPTED_REFUSAL = (
-    "the archive would put the cluster's private keys and Secrets into S3 without encryption; encrypt it with "
-    "--encryption-key FILE or the setting backup.encryptionKey, or allow that with --unencrypted or "
+ENCRYPTION_REMEDY = (
+    "encrypt it with --encryption-key FILE or the setting backup.encryptionKey, or allow that with --unencrypted or "
     "backup.unencrypted: true"
 )
 FIELD_TYPES = {
@@ -40,11 +39,19 @@ class BackupPolicy:
     encryption_key: Path | None = None
     s3_endpoint: str = ""
     unencrypted: bool = False
-    """Whether the user means to put the cluster's keys into S3 without encryption."""
+    """Whether the user means to have archives without encryption where ``explain_exposure`` would refuse them."""
 
-    def exposes_keys(self, location: str) -> bool:
-        """Whether the backup of a cluster to ``location`` must be refused with ``UNENCRYPTED_REFUSAL``."""
-        return location.startswith(S3_SCHEME) and self.encryption_key is None and not self.unencrypted
+    def explain_exposure(self, location: str, *, encrypts_secrets: bool) -> str:
+        """Why the backup of a cluster to ``location`` must be refused, and the remedy; "" if it is allowed."""
+        if self.encryption_key is not None or self.unencrypted:
+            return ""
+        if location.startswith(S3_SCHEME):
+            problem = "put the cluster's private keys and Secrets into S3 without encryption"
+        elif encrypts_secrets:
+            problem = "have the Secrets in plain text, although the cluster encrypts them with encryptionKeys"
+        else:
+            return ""
+        return f"the archive would {problem}; {ENCRYPTION_REMEDY}"
 
     def to_document(self) -> dict[str, Any]:
         values = (self.schedule, self.keep or KEEP_ALL, self.destination, self.volumes, str(self.encryption_key or ""))

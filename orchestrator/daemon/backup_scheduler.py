@@ -16,7 +16,7 @@ from pathlib import Path
 
 from actors import Actor, Tell
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
-from orchestrator.cluster.backup_policy import RETENTION_WARNING, UNENCRYPTED_REFUSAL, BackupPolicy
+from orchestrator.cluster.backup_policy import RETENTION_WARNING, BackupPolicy
 from orchestrator.controllers.jobs.schedule import CronSchedule
 from orchestrator.daemon.datadir import LAST_BACKUP_FILE, DataDirKind, inspect_data_dir
 from orchestrator.health import BackgroundWork
@@ -53,8 +53,17 @@ class CheckSchedule(Tell, wire_name="orchestrator.daemon.backup_scheduler.CheckS
 class BackupScheduler(Actor):
     """Backs up the daemon in ``data_dir``. Of the members of a group on one machine, the first that runs does it."""
 
-    def __init__(self, policy: BackupPolicy, data_dir: Path, recorder: EventRecorder, run_podium: RunPodium) -> None:
+    def __init__(
+        self,
+        policy: BackupPolicy,
+        data_dir: Path,
+        recorder: EventRecorder,
+        run_podium: RunPodium,
+        *,
+        encrypts_secrets: bool = False,
+    ) -> None:
         self._policy = policy
+        self._refusal = policy.explain_exposure(policy.destination, encrypts_secrets=encrypts_secrets)
         self._schedule = CronSchedule(policy.schedule)
         self._data_dir = data_dir
         self._recorder = recorder
@@ -69,8 +78,8 @@ class BackupScheduler(Actor):
         self._last_backup = read_last_backup(self._cluster_dir) or self._record_backup(self.context.clock.time())
         self.context.send_every(CHECK_SECONDS, CheckSchedule())
         has_keys = inspect_data_dir(self._cluster_dir).kind is not DataDirKind.NODE
-        if has_keys and self._policy.exposes_keys(self._policy.destination):  # The first backup may be days away.
-            BACKUP.report_failure(UNENCRYPTED_REFUSAL)
+        if has_keys and self._refusal:  # The first backup may be days away.
+            BACKUP.report_failure(self._refusal)
 
     async def receive(self, message: CheckSchedule) -> None:
         clock = self.context.clock

@@ -345,7 +345,8 @@ async def _start_backup_scheduler(cluster: ClusterRuntime, directory: Path) -> N
         from orchestrator.daemon.backup_scheduler import BackupScheduler, run_podium_process
 
         recorder = cluster.components.get_recorder("controllers")
-        factory = partial(BackupScheduler, policy, directory, recorder, run_podium_process)
+        encrypts = cluster.config.encryption_keys is not None
+        factory = partial(BackupScheduler, policy, directory, recorder, run_podium_process, encrypts_secrets=encrypts)
         await cluster.system.spawn(build_component_spec(factory, "backups"))
 
 

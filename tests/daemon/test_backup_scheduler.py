@@ -95,6 +95,13 @@ async def test_a_schedule_that_would_expose_the_keys_degrades_at_the_start(syste
         assert "backup.unencrypted: true" in read_causes(system)["backup"]
 
 
+async def test_a_schedule_that_would_undo_the_encryption_at_rest_degrades_at_the_start(system, tmp_path):
+    policy, backups = settings({"backup": {"schedule": "@daily"}})["backup"], Backups()
+    scheduler = child(lambda: BackupScheduler(policy, tmp_path, backups, backups.run_podium, encrypts_secrets=True))
+    await system.spawn(scheduler, name="backups")
+    assert "encryptionKeys" in read_causes(system)["backup"]
+
+
 def test_a_schedule_that_keeps_all_backups_deletes_none(tmp_path):
     config = ClusterConfig(**settings({"backup": {"keep": "all"}}))
     assert build_backup_arguments(config.backup, tmp_path) == ["backup", "create", f"--data-dir={tmp_path}"]

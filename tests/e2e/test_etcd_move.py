@@ -245,7 +245,7 @@ def test_a_reset_keeps_the_key_that_a_restore_has_put_into_the_data_directory(si
     config, archive = site.folder / "config.yaml", str(site.folder / "backup.tar.gz")
     config.write_text("encryptionKeys: keys")
     site.manage("first", *UP, "--config", str(config))
-    site.manage("first", "backup", "create", archive)
+    site.manage("first", "backup", "create", "--unencrypted", archive)
     site.manage("first", *DOWN)
     key = (site.folder / "keys").read_text()
     (site.folder / "keys").unlink()

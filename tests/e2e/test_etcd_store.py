@@ -121,7 +121,10 @@ def test_a_daemon_is_reached_by_its_socket_and_saved_while_it_serves(daemon: Dae
     assert "revision" in daemon.podium("store", "status", *data_dir_option)
     assert "local" in daemon.podium("store", "member", "list", *data_dir_option)
     saved = str(tmp_path / "snapshot")
-    assert "whole" in daemon.podium("store", "snapshot", "save", saved, *data_dir_option)
+    with pytest.raises(CommandFailed, match="Secrets in plain text"):
+        daemon.podium("store", "snapshot", "save", saved, *data_dir_option)
+    assert not Path(saved).exists()
+    assert "whole" in daemon.podium("store", "snapshot", "save", saved, "--unencrypted", *data_dir_option)
     daemon.down()
     files = (daemon.data_dir / "store").glob("log.sqlite*")
     assert b"aHVudGVyMg==" not in b"".join(path.read_bytes() for path in files)

@@ -145,7 +145,7 @@ class Site(Members):
 
     def _back_up(self):
         name = self.generator.choice(list(self.nodes))
-        self.manage(name, "backup", "create", str(self.folder / "archive"))
+        self.manage(name, "backup", "create", "--unencrypted", str(self.folder / "archive"))
         self.saved = name, self.nodes[name], {*self.nodes.values(), *self.left_nodes}, set(self.written)
 
     def _restore(self):

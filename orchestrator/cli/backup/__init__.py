@@ -23,7 +23,7 @@ from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.container.detection import require_local_files
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cluster.backup_policy import UNENCRYPTED_REFUSAL, BackupPolicy
+from orchestrator.cluster.backup_policy import BackupPolicy
 from orchestrator.daemon import datadir
 
 DEFAULT_DIRECTORY = "backups"
@@ -39,7 +39,8 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     create.add_argument("--keep", type=int, metavar="N", help="keep only the newest N backups made with this option")
     key_help = "encrypt for the age keys in FILE, which is created if it is missing"
     create.add_argument("--encryption-key", type=Path, metavar="FILE", help=key_help)
-    create.add_argument("--unencrypted", action="store_true", help="allow a backup to S3 without an encryption key")
+    unencrypted_help = "allow a backup without a key to S3, or of a cluster with encryptionKeys"
+    create.add_argument("--unencrypted", action="store_true", help=unencrypted_help)
     listing = actions.add_parser("list", help="list backups, oldest first", allow_abbrev=False)
     listing.add_argument("location", nargs="?", help=f"a directory or s3://BUCKET/PREFIX {default_help}")
     restore = actions.add_parser("restore", help="create a data directory from a backup", allow_abbrev=False)
@@ -67,6 +68,7 @@ def run(options: argparse.Namespace) -> int:
 
 def run_create(options: argparse.Namespace) -> None:
     from orchestrator.cli.backup.create import create_backup
+    from orchestrator.cli.backup.settings import load_settings
     from orchestrator.daemon.datadir import inspect_data_dir
     from orchestrator.daemon.log.setup import append_log_line
     from orchestrator.daemon.log_file import LOG_FILES
@@ -75,11 +77,13 @@ def run_create(options: argparse.Namespace) -> None:
         raise CommandError(f"podium backup create: expected --keep to be at least 1, found {options.keep}", code=2)
     if options.keep is not None and options.location == "":  # --keep would delete backups in the default location.
         raise CommandError("podium backup create: expected a location, found an empty argument", code=2)
-    policy = _load_policy(options.data_dir)
+    settings = load_settings(inspect_data_dir(options.data_dir))
+    policy = settings.read_backup_policy()
     destination = options.location or _get_destination(policy, options.data_dir)
-    has_keys = inspect_data_dir(options.data_dir).kind is not datadir.DataDirKind.NODE
-    if has_keys and policy.exposes_keys(destination) and not (options.encryption_key or options.unencrypted):
-        raise BackupError(UNENCRYPTED_REFUSAL)
+    has_keys = settings.contents.kind is not datadir.DataDirKind.NODE
+    refusal = policy.explain_exposure(destination, encrypts_secrets=bool(settings.document.get("encryptionKeys")))
+    if has_keys and refusal and not (options.encryption_key or options.unencrypted):
+        raise BackupError(refusal)
     location, size, node = create_backup(
         options.data_dir,
         destination,

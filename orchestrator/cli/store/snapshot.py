@@ -15,6 +15,7 @@ from orchestrator.cli.store import add_data_dir_argument, add_keys_argument, gat
 from orchestrator.client.nodes.incarnation import RESTORE
 from orchestrator.cluster.incarnation.record import schedule_incarnation
 from orchestrator.daemon import datadir
+from orchestrator.daemon.encryption_key import read_key_record
 from orchestrator.store.errors import LogError
 from orchestrator.store.mvcc.snapshot import UnreadableSnapshot
 from orchestrator.store.snapshot_file import SnapshotDamaged
@@ -29,6 +30,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
     save = actions.add_parser("save", help="save the state of a running or stopped store")
     save.add_argument("file", type=Path, help="the snapshot file")
+    save.add_argument("--unencrypted", action="store_true", help="allow a snapshot of a cluster with encryptionKeys")
     add_keys_argument(save)
     gateway.add_endpoint_argument(save)
     restore = actions.add_parser("restore", help="create a store from a snapshot, in a directory without one")
@@ -61,6 +63,12 @@ def save_snapshot(options: argparse.Namespace) -> int:
     from orchestrator.store.backup import save_offline
     from orchestrator.store.snapshot_file import verify_snapshot_file, write_snapshot_file
 
+    folders = () if options.endpoint else datadir.inspect_data_dir(options.data_dir).daemon_dirs
+    if (options.encryption_keys or any(map(read_key_record, folders))) and not options.unencrypted:
+        raise CommandError(
+            "podium store snapshot save: the snapshot would have the Secrets in plain text, although the store "
+            "encrypts them; use `podium backup create --encryption-key FILE`, or allow that with --unencrypted"
+        )
     offline = not options.endpoint and not gateway.is_store_running(options.data_dir)
     if offline:
         from orchestrator.cli.store import find_log_path

@@ -89,6 +89,19 @@ def test_settings_and_their_files_work_after_a_restore_and_a_move(podium, tmp_pa
     assert read_keys(moved, load_keys(config.encryption_keys)) == [SECRET]
 
 
+def test_secrets_that_are_encrypted_at_rest_reach_an_archive_only_encrypted_or_on_request(podium, tmp_path):
+    data_dir, config = tmp_path / "original", tmp_path / "podium.yaml"
+    write_file(config, "encryptionKeys: store.keys")
+    write_log(data_dir, [SECRET], load_keys(tmp_path / "store.keys"))
+    last_start.save_start_options(data_dir, {"config": str(config)})
+    create = ("backup", "create", "--data-dir", data_dir)
+    assert "plain text, although the cluster encrypts them" in podium(*create, code=1)
+    assert not (data_dir / "backups").exists()
+    podium(*create, "--encryption-key", tmp_path / "backup.key")
+    podium(*create, "--unencrypted")
+    assert sorted(path.suffix for path in (data_dir / "backups").iterdir()) == [".age", ".gz"]
+
+
 def test_a_stopped_group_is_restored_as_one_member_with_its_nodes_and_volumes(podium, tmp_path):
     group, copy = tmp_path / "group", tmp_path / "copy"
     keys = ["core/nodes/node-1-1", "core/nodes/node-2-1", "core/nodes/node-4-1", SECRET]
