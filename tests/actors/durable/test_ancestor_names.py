@@ -4,12 +4,10 @@ import pytest
 
 from actors import Actor, Down, Jobs, Keyed, StartFailed, Supervisor, System, child
 from actors.testing import MemoryStore
-from tests.actors.durable.test_accepted import Balance, Deposit, Purse
+from tests.actors.durable.till import Pay, Till, Total
 
 
-@pytest.mark.parametrize(
-    "durable", [child(Purse, name="till"), child(Jobs, Actor, name="till")], ids=["fields", "jobs"]
-)
+@pytest.mark.parametrize("durable", [child(Till, name="till"), child(Jobs, Actor, name="till")], ids=["fields", "jobs"])
 async def test_an_ancestor_without_a_name_is_refused_with_the_name_that_keeps_the_state(durable):
     """SEMANTICS 22.1"""
     branch = child(Supervisor(children=[durable]), name="branch")
@@ -21,9 +19,9 @@ async def test_an_ancestor_without_a_name_is_refused_with_the_name_that_keeps_th
 async def test_the_keys_of_a_keyed_without_a_name_do_not_start():
     """SEMANTICS 22.1"""
     async with System(store=MemoryStore()) as system:
-        purses = await system.spawn(Keyed(Purse))
+        tills = await system.spawn(Keyed(Till))
         with pytest.raises(Down, match="give that actor a name"):
-            await purses.of("ann").ask(Balance())
+            await tills.of("ann").ask(Total())
 
 
 async def test_a_former_number_works_as_a_name_beside_siblings_without_names():
@@ -31,7 +29,6 @@ async def test_a_former_number_works_as_a_name_beside_siblings_without_names():
     store = MemoryStore()
     for run in (1, 2):
         async with System(store=store) as system:
-            purses = await system.spawn(Keyed(Purse), name="keyed-1")
-            assert (await system.spawn(Keyed(Purse))).path == "keyed-2"
-            await purses.of("ann").tell(Deposit())
-            assert await purses.of("ann").ask(Balance()) == run
+            tills = await system.spawn(Keyed(Till), name="keyed-1")
+            assert (await system.spawn(Keyed(Till))).path == "keyed-2"
+            assert await tills.of("ann").ask(Pay(1)) == run
