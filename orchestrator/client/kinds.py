@@ -6,7 +6,7 @@ from functools import cached_property
 
 import msgspec
 
-from orchestrator.client.protocol import Target
+from orchestrator.client.target import Target
 
 
 class Kind(msgspec.Struct, frozen=True, dict=True):

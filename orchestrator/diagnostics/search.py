@@ -11,7 +11,7 @@ import msgspec
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode
 from orchestrator.client.kinds import Kind
 from orchestrator.client.view import PartDecoder, View
-from orchestrator.diagnostics.indexes import SharedList, compute_once
+from orchestrator.diagnostics.indexes import SharedList
 
 Result = TypeVar("Result")
 MAX_EVALUATED = 10_000
@@ -190,15 +190,21 @@ def list_objects(
     return objects
 
 
+class ViewedItems(SharedList[EncodedObject]):
+    """The response to a ``ReadAll`` from a survey, which already has the views of the objects."""
+
+    def __init__(self, views: Sequence[View]) -> None:
+        super().__init__([view.encoded for view in views])
+        self.views = SharedList(views)
+
+
 def list_views(kind: Kind, namespace: str = "", *, labels: str = "") -> Search[list[View] | None]:
     """All matching objects in the form that plans take; None if they cannot all be read."""
     items: list[EncodedObject] | None = yield ReadAll(kind, namespace, labels)
-    return None if items is None else compute_once(_build_views, items)
-
-
-def _build_views(items: Sequence[EncodedObject]) -> list[View]:
+    if isinstance(items, ViewedItems):
+        return items.views
     parts = PartDecoder()
-    return SharedList(View(item, parts) for item in items)
+    return None if items is None else [View(item, parts) for item in items]
 
 
 def to_view(obj: Object) -> View:

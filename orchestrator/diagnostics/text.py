@@ -120,8 +120,12 @@ def find_latest_event(
 
 def list_warnings(obj: Object, uid: str = "") -> Search[list[Object]]:
     """The Warning Events about ``obj``; none if the user may not list them."""
-    fields = f"{WARNINGS_ONLY},involvedObject.uid={uid or obj['metadata'].get('uid', '')}"
-    namespace = obj["metadata"].get("namespace") or "default"
+    metadata = obj["metadata"]
+    return list_warnings_by_uid(metadata.get("namespace") or "default", uid or metadata.get("uid", ""))
+
+
+def list_warnings_by_uid(namespace: str, uid: str) -> Search[list[Object]]:
+    fields = f"{WARNINGS_ONLY},involvedObject.uid={uid}"
     events: list[Object] = yield ReadObjects(EVENTS, namespace, fields=fields, optional=True, incidental=True)
     return events
 

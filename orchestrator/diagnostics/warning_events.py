@@ -19,6 +19,7 @@ from orchestrator.diagnostics.text import (
     format_labels,
     is_newer,
     list_warnings,
+    list_warnings_by_uid,
     object_title,
     quote_event,
     to_clause,
@@ -95,7 +96,7 @@ def _list_chain_warnings(kind: Kind, obj: Object) -> Search[list[tuple[Kind, Obj
     elif kind in (*WORKLOAD_KINDS, JOBS):
         pods = yield from list_selected(PODS, to_view(obj))
     for pod in [pod for pod in pods or () if not pod.deleting][:MAX_LISTED]:  # Replicas have the same warnings.
-        found += yield from _list_chain_warnings(PODS, pod.object)
+        found += [(PODS, pod.object, event) for event in (yield from list_warnings_by_uid(pod.namespace, pod.uid))]
     return found
 
 

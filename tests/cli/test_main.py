@@ -51,8 +51,9 @@ def test_an_error_is_one_line_and_the_exit_code_one(capsys: pytest.CaptureFixtur
 
 
 @pytest.mark.slow
-def test_a_get_imports_nothing_heavy() -> None:
-    code = "import sys, orchestrator.cli.verb.get as _; print(*sys.modules)"
+@pytest.mark.parametrize("verb", ["get", "why"])
+def test_a_verb_that_reads_imports_nothing_heavy(verb: str) -> None:
+    code = f"import sys, orchestrator.cli.verb.{verb} as _; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
     assert [name for name in HEAVY if name in loaded] == []
 

@@ -26,9 +26,6 @@ from orchestrator.cli.show.problems import PROBLEMS_PATH, format_problems
 from orchestrator.cli.status import fetch_degradations
 from orchestrator.client import kinds
 from orchestrator.client.kinds import PODS, Kind
-from orchestrator.diagnostics.diagnosis import explain_object
-from orchestrator.diagnostics.facts import summarize_object
-from orchestrator.diagnostics.report import format_chain
 from orchestrator.diagnostics.search import (
     FORBIDDEN,
     LOG_BYTES,
@@ -71,6 +68,10 @@ def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
         if not options.what:
             return _list_problems(session, options)
+        # The server computes the list of problems, which therefore needs none of these slow imports.
+        from orchestrator.diagnostics.facts import summarize_object
+        from orchestrator.diagnostics.report import format_chain
+
         read, subjects = partial(_perform_read, session), _select_subjects(session, options.what)
         subject, root_cause = _diagnose_first_problem(subjects, read)
         if others := [other.title for other in subjects if other != subject]:
@@ -177,6 +178,8 @@ def _diagnose_first_problem(
     subjects: Sequence[Subject], read: Callable[[ReadQuery], Any]
 ) -> tuple[Subject, RootCause | None]:
     """The first subject that has a problem, with its cause; else the first subject."""
+    from orchestrator.diagnostics.diagnosis import explain_object
+
     for subject in subjects:
         if root_cause := search(explain_object(subject.kind, subject.name, subject.namespace), read):
             return subject, root_cause

@@ -22,6 +22,7 @@ from orchestrator.diagnostics.search import (
     ReadQuery,
     Result,
     Search,
+    ViewedItems,
 )
 from orchestrator.diagnostics.text import WARNINGS_ONLY
 
@@ -134,4 +135,4 @@ def _read_index(index: KindIndex, query: ReadObjects | ReadAll | CheckMissing) -
     views = index.select(namespace, query.labels)
     if isinstance(query, ReadObjects):
         return SharedList(view.object for view in views)
-    return SharedList(view.encoded for view in views) if len(views) <= query.limit else None
+    return ViewedItems(views) if len(views) <= query.limit else None

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
+import msgspec
+
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import PODS
@@ -16,6 +18,13 @@ ADVICE = (
 )
 
 
+class _Address(msgspec.Struct, gc=False):
+    podIP: str = ""
+
+
+_decode_address = msgspec.msgpack.Decoder(_Address).decode
+
+
 def explain_shared_address(pod: Object) -> Search[RootCause | None]:
     if not (address := _get_own_address(to_view(pod))):
         return None
@@ -26,9 +35,10 @@ def explain_shared_address(pod: Object) -> Search[RootCause | None]:
 def find_shared_addresses(pods: Iterable[View]) -> Iterator[tuple[Sequence[Subject], RootCause]]:
     by_address: dict[str, list[View]] = {}
     for pod in pods:
-        by_address.setdefault(_get_own_address(pod), []).append(pod)
-    for address, holders in by_address.items():
-        if address and len(holders) > 1:
+        if pod.encoded.status and (address := _decode_address(pod.encoded.status).podIP):
+            by_address.setdefault(address, []).append(pod)
+    for address, candidates in by_address.items():
+        if len(candidates) > 1 and len(holders := [pod for pod in candidates if _get_own_address(pod)]) > 1:
             nodes = {Subject(PODS, pod.namespace, pod.name): pod.spec.get("nodeName") for pod in holders}
             names = format_names(f"{subject.full_title} on {node}" for subject, node in nodes.items())
             yield list(nodes), RootCause(f"{names} have the same address {address} (status.podIP)", ADVICE)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+import msgspec
+
 from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
@@ -12,6 +14,7 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.pods import ContainerStatus
 from orchestrator.diagnostics.containers import explain_restarts
 from orchestrator.diagnostics.pod import explain_pod
 from orchestrator.diagnostics.search import (
@@ -30,6 +33,14 @@ EXAMINED_PODS = 20
 """The most pods that are examined to explain a workload."""
 INTENDED_FIELDS = ("paused", "suspend", "partition", "updateStrategy.type", "minAvailable", "maxUnavailable")
 """The endings of the fields by which a user holds back a controller on purpose."""
+
+
+class _RestartCounts(msgspec.Struct, gc=False):
+    containerStatuses: tuple[ContainerStatus, ...] = ()
+    initContainerStatuses: tuple[ContainerStatus, ...] = ()
+
+
+_decode_restart_counts = msgspec.msgpack.Decoder(_RestartCounts).decode
 
 
 def list_selected(kind: Kind, workload: View) -> Search[list[View] | None]:
@@ -67,11 +78,18 @@ def _is_active(pod: Object) -> bool:
 def explain_crashing_pods(pods: Sequence[View]) -> Search[RootCause | None]:
     """Explain a pod that is ready only between two crashes."""
     for pod in pods:
-        statuses = (*(pod.status.get("containerStatuses") or ()), *(pod.status.get("initContainerStatuses") or ()))
-        has_restarted = any(status.get("restartCount") for status in statuses)  # cheaper than decoding the pod
-        if has_restarted and not pod.deleting and (cause := (yield from explain_restarts(pod.object, min_restarts=2))):
+        if (
+            _has_restarted(pod)
+            and not pod.deleting
+            and (cause := (yield from explain_restarts(pod.object, min_restarts=2)))
+        ):
             return prepend_path(f"pod/{pod.name}", cause)
     return None
+
+
+def _has_restarted(pod: View) -> bool:
+    counts = _decode_restart_counts(pod.encoded.status) if pod.encoded.status else _RestartCounts()
+    return any(status.restartCount for status in counts.containerStatuses + counts.initContainerStatuses)
 
 
 def explain_awaited_pod(reason: Reason, pods: Sequence[View]) -> Search[RootCause | None]:

@@ -36,6 +36,7 @@ from orchestrator.diagnostics.search import (
     RootCause,
     Search,
     State,
+    Subject,
     get_object,
     list_views,
     read_time,
@@ -204,7 +205,7 @@ def _explain_min_ready_seconds(workload: View) -> RootCause | None:
 
 def _explain_status(kind: Kind, workload: View, pods: Sequence[View]) -> Search[RootCause | None]:
     """Explain a workload whose plan is not held back."""
-    name, (desired, ready, _) = object_title(kind, workload.object), _count_pods(workload)
+    name, (desired, ready, _) = Subject(kind, workload.namespace, workload.name).title, _count_pods(workload)
     pods = [pod for pod in pods if pod.owner is not None] if kind == DEPLOYMENTS else filter_owned(pods, workload)
     if workload.status.get("observedGeneration", 0) < workload.generation:
         return explain_unobserved(name)
