@@ -1,4 +1,4 @@
-"""The intended differences from kubectl. An entry that explains no line of the recording fails the tests."""
+"""The intended differences from kubectl. Each must explain a line of the recording, and stand in the manual."""
 
 import re
 import shlex
@@ -34,10 +34,6 @@ def prints_otherwise(words, kubectl, podium):
     return (podium["code"], podium["changes"]) == (kubectl["code"], kubectl["changes"])
 
 
-def orders_taints_otherwise(words, kubectl, podium):
-    return (podium["code"], podium["changes"].keys()) == (kubectl["code"], kubectl["changes"].keys())
-
-
 def accepts_more(words, kubectl, podium):
     return kubectl["code"] and all(podium["changes"].get(key, "") == value for key, value in kubectl["changes"].items())
 
@@ -57,7 +53,6 @@ DIFFERENCES = (
         "the kind of a manifest that `-l` excludes need not exist", r"-f unknown.yaml (-l|--selector)", accepts_more
     ),
     Difference("`--from-env-file` may stand beside `--from-literal`", r"--from-literal.*--from-env-file", accepts_more),
-    Difference("a new taint is the last of its list, not the first", r"^taint .*\w:\w+( |$)", orders_taints_otherwise),
     Difference("`expose` takes a StatefulSet", r"^expose .*sts/db", accepts_more),
     Difference(
         "`get --ignore-not-found` also works with `--sort-by`, and with `-f -l`",
@@ -120,7 +115,6 @@ DIFFERENCES = (
             prints_otherwise(words, kubectl, podium) and (podium["code"] or not kubectl["output"])
         ),
     ),
-    Difference("`run --expose` creates the Service first", r"^run .*--expose.* -o name", prints_otherwise),
 )
 
 EXAMPLES = """

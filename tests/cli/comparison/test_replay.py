@@ -24,6 +24,11 @@ def test_the_known_differences_are_those_of_the_recording():
     assert used == {entry.reason for entry in (*EXTENSIONS, *DIFFERENCES)}
 
 
+def test_the_manual_lists_each_known_difference():
+    page = (Path(__file__).parents[3] / "docs/reference/command-behaviour.md").read_text(encoding="utf-8").lower()
+    assert [entry.reason for entry in (*EXTENSIONS, *DIFFERENCES) if entry.reason.lower() not in page] == []
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("entry", RECORDING, ids=lambda entry: entry["line"])
 def test_a_line_has_the_recorded_outcome(entry, request):

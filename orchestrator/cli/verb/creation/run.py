@@ -62,7 +62,7 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError("-i, -t and --attach run the pod: leave out --dry-run and -o", code=2)
     objects = [build_pod(options)]
     if options.expose:
-        objects.insert(0, build_service(options, objects[0]["metadata"]["labels"]))
+        objects.append(build_service(options, objects[0]["metadata"]["labels"]))
     with CommandSession.from_options(options) as session:
         if is_foreground(options):
             return run_in_foreground(session, objects, options)
@@ -74,10 +74,11 @@ def is_foreground(options: argparse.Namespace) -> bool:
 
 
 def run_in_foreground(session: CommandSession, objects: list[Object], options: argparse.Namespace) -> int:
-    """Create the objects and connect to the pod, which is the last one. Returns the exit code of its program."""
-    for obj in objects:
-        created = session.create(session.discovery.find_kind("v1", obj["kind"]), obj)
+    """Create the objects and connect to the pod, which is the first one. Returns the exit code of its program."""
+    created = session.create(session.discovery.find_kind("v1", "Pod"), objects[0])
     try:
+        for obj in objects[1:]:
+            session.create(session.discovery.find_kind("v1", obj["kind"]), obj)
         return attach_until_exit(
             session, created, stdin=options.stdin, tty=options.tty, seconds=options.pod_running_timeout
         )

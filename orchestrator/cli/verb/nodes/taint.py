@@ -72,7 +72,7 @@ def parse_taint(text: str) -> Object:
 def apply_taint_changes(
     title: str, current: Sequence[Object], changes: Sequence[tuple[Object, bool]], *, overwrite: bool
 ) -> list[Object]:
-    """The resulting taints.
+    """The resulting taints. As with kubectl, new ones come first.
 
     Raises ``CommandError`` if a taint exists with another value, or if a taint to remove does not exist.
     """
@@ -92,6 +92,4 @@ def apply_taint_changes(
         elif matching and matching[0].get("value") != taint.get("value") and not overwrite:
             raise CommandError(f"{title} has taint {taint['key']}:{effect} already; --overwrite changes it")
         taints = [existing for existing in taints if existing not in matching]
-        if not remove:
-            taints.append(taint)
-    return taints
+    return [*(taint for taint, remove in changes if not remove), *taints]

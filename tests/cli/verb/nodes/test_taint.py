@@ -18,7 +18,7 @@ def test_nodes_and_taints_are_distinguished() -> None:
 
 def test_a_taint_is_added_beside_one_of_the_same_key_and_another_effect() -> None:
     new = {"key": "a", "effect": "NoExecute"}
-    assert apply_taint_changes("node/n", [TAINT], [(new, False)], overwrite=False) == [TAINT, new]
+    assert apply_taint_changes("node/n", [TAINT], [(new, False)], overwrite=False) == [new, TAINT]
 
 
 def test_a_key_alone_removes_every_effect() -> None:
