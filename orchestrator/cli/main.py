@@ -7,6 +7,7 @@ import contextlib
 import gc
 import importlib
 import os
+import re
 import sys
 from collections.abc import Callable, Sequence
 
@@ -26,6 +27,11 @@ from orchestrator.cli.errors import CommandError, NeedsKubectl, print_error
 from orchestrator.cli.parsing import parse_arguments
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.terminal.escaping import escape_line, restore_standard_streams, wrap_standard_streams
+
+UNDECODED_BYTE = re.compile("[\udc80-\udcff]")
+"""How Python keeps a byte of an argument that is not UTF-8. Such a text works as a path, but cannot be sent."""
+VERB_GC_THRESHOLD = 200_000
+"""Allocations between two collections. Verbs decode large lists without cycles, which each collection would search."""
 
 
 def index_commands() -> dict[str, Command]:
@@ -77,7 +83,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         from orchestrator.cli.completion import complete_command_line
 
         complete_command_line(index_commands(), _add_arguments)
-    name, argv = split_command_line(list(sys.argv[1:] if arguments is None else arguments))
+    words = list(sys.argv[1:] if arguments is None else arguments)
+    name, argv = split_command_line(words)
     try:
         if arguments is None:
             _import_without_collection(name)
@@ -99,9 +106,19 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if isinstance(error, BrokenPipeError):
             return 0
         return print_error(f"podium {name}: {error.strerror or error}{f': {error.filename}' if error.filename else ''}")
+    except UnicodeEncodeError as error:
+        if not UNDECODED_BYTE.search(error.object):
+            raise
+        return print_error(f"podium {name}: {_name_undecoded_input(words)} is not valid UTF-8", code=2)
     except _get_jsonpath_error_class() as error:
         return print_error(str(error), code=2)
     return code
+
+
+def _name_undecoded_input(words: Sequence[str]) -> str:
+    """Name an argument by its position, because it may be secret."""
+    positions = [number for number, word in enumerate(words, 1) if UNDECODED_BYTE.search(word)]
+    return f"argument {' or '.join(map(str, positions))}" if positions else "a file name or an environment variable"
 
 
 def _import_without_collection(name: str) -> None:
@@ -111,6 +128,8 @@ def _import_without_collection(name: str) -> None:
         importlib.import_module(f"orchestrator.cli.{command.module}")
         gc.freeze()
         gc.enable()
+        if command in VERBS and name != "fork":  # A fork runs a cluster.
+            gc.set_threshold(VERB_GC_THRESHOLD)
 
 
 def _run_command(name: str, argv: list[str]) -> int:

@@ -6,8 +6,8 @@ bytes through, such as ``logs``, write to the ``buffer`` of these streams.
 
 from __future__ import annotations
 
-import codecs
 import io
+import re
 import sys
 from collections import deque
 from collections.abc import Iterable, Iterator
@@ -17,14 +17,15 @@ from typing import Any, TextIO, cast
 CONTROL_CHARACTERS = (*range(0x20), *range(0x7F, 0xA0))
 LINE_ESCAPES = {code: f"\\u{code:04x}" for code in CONTROL_CHARACTERS} | {27: "^[", 13: "\\r", 10: "\\n", 9: "\\t"}
 """ESC and CR look as in kubectl. The others have the form of JSON, so that ``-o json`` keeps its meaning."""
-TEXT_ESCAPES = {code: escape for code, escape in LINE_ESCAPES.items() if chr(code) not in "\n\t"}
+TEXT_CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
+"""``str.translate`` takes twenty times as long as this search for a text that is not all ASCII."""
 _replaced_streams: deque[TextIO] = deque(maxlen=64)
 """Keeps the streams alive. Python can crash if ``sys.stdout`` is freed while a thread prints (CPython issue 130163)."""
 
 
 def escape_text(text: str) -> str:
     """Escape all control characters except line feeds and tabs."""
-    return text.translate(TEXT_ESCAPES)
+    return TEXT_CONTROLS.sub(lambda match: LINE_ESCAPES[ord(match[0])], text)
 
 
 def escape_line(text: str) -> str:
@@ -54,8 +55,10 @@ def wrap_standard_streams() -> None:
     for name in ("stdout", "stderr"):
         stream = getattr(sys, name)
         if stream is not None and not isinstance(stream, EscapingStream):
-            if isinstance(stream, io.TextIOWrapper) and codecs.lookup(stream.encoding).name != "utf-8":
-                stream.reconfigure(encoding="utf-8", errors=stream.errors)  # Like kubectl, whatever the locale is.
+            if isinstance(stream, io.TextIOWrapper):  # Like kubectl, whatever the locale is. A path keeps its bytes.
+                stream.reconfigure(
+                    encoding="utf-8", errors="surrogateescape" if stream.errors == "strict" else stream.errors
+                )
             setattr(sys, name, EscapingStream(stream))
 
 

@@ -13,7 +13,12 @@ import yaml
 
 from orchestrator.cli.main import main
 from orchestrator.cli.show.output import format_json, format_yaml
-from orchestrator.terminal.escaping import CONTROL_CHARACTERS, restore_standard_streams, wrap_standard_streams
+from orchestrator.terminal.escaping import (
+    CONTROL_CHARACTERS,
+    escape_text,
+    restore_standard_streams,
+    wrap_standard_streams,
+)
 from orchestrator.terminal.table import format_table
 
 
@@ -41,6 +46,11 @@ def test_json_and_yaml_keep_their_meaning(capsys: pytest.CaptureFixture[str]) ->
             wrap_standard_streams()
             print(format_document(document))
         assert parse(capsys.readouterr().out) == document
+
+
+def test_every_control_character_but_line_feed_and_tab_is_escaped_in_a_text():
+    changed = [code for code in range(0x300) if escape_text(f"é{chr(code)}") != f"é{chr(code)}"]
+    assert changed == [code for code in CONTROL_CHARACTERS if chr(code) not in "\n\t"]
 
 
 def test_a_cell_cannot_forge_a_row() -> None:

@@ -154,7 +154,7 @@ def collect_secret_values(options: argparse.Namespace) -> tuple[str, dict[str, b
         raise CommandError("create secret docker-registry needs --docker-username and --docker-password", code=2)
     email = {"email": options.docker_email} if options.docker_email else {}
     entry = {"username": user, "password": password, **email, "auth": b64encode(f"{user}:{password}".encode()).decode()}
-    document = json.dumps({"auths": {options.docker_server: entry}}, separators=(",", ":"))
+    document = json.dumps({"auths": {options.docker_server: entry}}, separators=(",", ":"), ensure_ascii=False)
     return "kubernetes.io/dockerconfigjson", {".dockerconfigjson": document.encode()}
 
 
