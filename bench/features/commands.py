@@ -54,15 +54,17 @@ READS = """
     get pods -o 'go-template={{range .items}}{{.metadata.name}} {{.status.phase}}{{end}}'
     get pods -o custom-columns=NAME:.metadata.name,IMAGE:.spec.containers[*].image
     get pods --sort-by=.status.podIP
+    get pods -A
     get all
     get pod POD
     events
     events -o json
     describe pod POD
-    describe deployments
-    describe nodes
+    describe deployment web-0
+    describe node node-1
+    describe pods -l app=web-0
     logs POD
-    wait deployments --all --for=condition=Available
+    wait deployment/web-0 --for=condition=Available
     rollout status deployment/web-0
     rollout history deployment/web-0
     auth can-i get pods
@@ -87,7 +89,14 @@ OWN_READS = """
 """
 STORIES = [
     *(Story([line.strip()]) for line in READS.strip().splitlines()),
-    Story(["apply -f many.yaml", "apply -f many.yaml # unchanged", "diff -f many.yaml", "delete -f many.yaml"]),
+    Story(
+        [
+            "apply -f many.yaml",
+            "apply -f many.yaml # unchanged",
+            "diff -f many.yaml",
+            "delete -f many.yaml --wait=false",
+        ]
+    ),
     Story(
         [
             "create deployment one --image=app:1 --replicas=0",

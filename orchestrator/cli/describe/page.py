@@ -111,14 +111,9 @@ def format_controller_owner(obj: Object) -> str:
 
 def add_event_table(page: DescribePage, events: Sequence[Object], now: float) -> None:
     rows = [["Type", "Reason", "Age", "From", "Message"]]
-    for event in sorted(events, key=event_rows.event_sort_key):
-        rows.append(
-            [
-                event.get("type", ""),
-                event.get("reason", ""),
-                event_rows.format_event_age(event, now),
-                event_rows.get_event_source(event),
-                event_rows.format_event_message(event),
-            ]
-        )
+    for obj in sorted(events, key=lambda obj: event_rows.event_sort_key(event_rows.read_event(obj))):
+        event = event_rows.read_event(obj)
+        source = (obj.get("source") or {}).get("component") or obj.get("reportingComponent") or ""
+        age, message = event_rows.format_event_age(event, now), event_rows.format_event_message(event)
+        rows.append([event.type, event.reason, age, source, message])
     page.add_block("Events", format_underlined_table(rows) if len(rows) > 1 else [])

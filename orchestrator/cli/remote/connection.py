@@ -9,7 +9,7 @@ import ssl
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import IO, Any
+from typing import IO, Any, TypeVar
 from urllib.parse import urlencode, urlsplit
 
 import msgspec
@@ -23,6 +23,7 @@ from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.kubeconfig.proxy import build_proxy_arguments
 from orchestrator.client.watch_timeouts import WATCH_SECONDS, WATCH_SLACK_SECONDS
 
+T = TypeVar("T")
 Object = dict[str, Any]
 Query = Mapping[str, str | int | bool | None]
 Headers = Any
@@ -94,16 +95,16 @@ class ApiConnection:
         """Send a request, and return the status code and the decoded body. Raises ``ApiError`` from code 400 on, and
         ``CommandError`` if there is no response."""
         payload = None if body is None else body if isinstance(body, bytes) else encode(body)
-        response = self._send_on_keepalive(
-            method, self.prefix + path + format_query(query), payload, self._build_headers(accept, content)
-        )
-        data = self._read_body(response)
-        self.access.note_response(response.status)
-        self._record_warnings(response)
-        document = decode_response_body(data, response.status)
-        if response.status >= 400:
-            raise ApiError(document)
-        return response.status, document
+        code, data = self._exchange(method, path + format_query(query), payload, self._build_headers(accept, content))
+        return code, decode_response_body(data, code)
+
+    def get_fields(self, path: str, query: Query, fields: type[T]) -> T:
+        """GET a document, and decode only what the struct ``fields`` declares. Raises as ``request``."""
+        _, data = self._exchange("GET", path + format_query(query), None, self._build_headers(JSON, JSON))
+        try:
+            return msgspec.json.decode(data, type=fields)
+        except msgspec.DecodeError as error:
+            raise CommandError(f"the server's response for {path} is invalid: {error}") from error
 
     def upload(self, path: str, file: Path) -> bytes:
         """POST a file without a timeout, and return the response. Raises the same errors as ``request``."""
@@ -172,6 +173,15 @@ class ApiConnection:
         for name, value in (*common, *list_identity_headers(self.refresh_credentials())):
             headers[name] = value.encode().decode("latin-1")  # ``http.client`` writes Latin-1; servers read UTF-8.
         return headers
+
+    def _exchange(self, method: str, url: str, payload: bytes | None, headers: Headers) -> tuple[int, bytes]:
+        response = self._send_on_keepalive(method, self.prefix + url, payload, headers)
+        data = self._read_body(response)
+        self.access.note_response(response.status)
+        self._record_warnings(response)
+        if response.status >= 400:
+            raise ApiError(decode_response_body(data, response.status))
+        return response.status, data
 
     def _send_on_keepalive(
         self, method: str, url: str, payload: bytes | None, headers: Headers

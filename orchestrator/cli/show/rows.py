@@ -22,6 +22,10 @@ class TableLayout(msgspec.Struct, frozen=True):
     prefix: str = ""
     """Prefix of each name if several resource types are listed: ``pod/``."""
 
+    @property
+    def shows_metadata(self) -> bool:
+        return self.namespaces or self.labels or bool(self.label_columns)
+
 
 def select_columns(definitions: Sequence[Object], layout: TableLayout) -> list[int]:
     """Indices of the columns that are shown; those with a priority above 0 need ``-o wide``."""
@@ -36,9 +40,14 @@ def build_header(definitions: Sequence[Object], layout: TableLayout) -> list[str
     return [*names, "LABELS"] if layout.labels else names
 
 
-def build_row_cells(row: Object, definitions: Sequence[Object], layout: TableLayout) -> list[str]:
+def build_rows(rows: Sequence[Object], definitions: Sequence[Object], layout: TableLayout) -> list[list[str]]:
+    columns = select_columns(definitions, layout)
+    return [_build_cells(row, columns, layout) for row in rows]
+
+
+def _build_cells(row: Object, columns: Sequence[int], layout: TableLayout) -> list[str]:
     metadata = (row.get("object") or {}).get("metadata") or {}
-    values = [format_cell(row["cells"][index]) for index in select_columns(definitions, layout)]
+    values = [format_cell(row["cells"][index]) for index in columns]
     if values and layout.prefix:
         values[0] = layout.prefix + values[0]
     if layout.namespaces:
@@ -51,13 +60,15 @@ def build_row_cells(row: Object, definitions: Sequence[Object], layout: TableLay
 
 
 def format_cell(cell: Any) -> str:
+    if isinstance(cell, str):
+        return cell
     if cell is None:
         return "<none>"
     if isinstance(cell, bool):
         return "true" if cell else "false"
     if isinstance(cell, list):
         return f"[{' '.join(format_cell(item) for item in cell)}]"
-    return str(cell).replace("\n", "\\n")
+    return str(cell)
 
 
 def convert_to_table(document: Object, now: float) -> Object:

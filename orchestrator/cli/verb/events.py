@@ -5,8 +5,11 @@ from __future__ import annotations
 import argparse
 import math
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable
+from functools import partial
 from typing import Any
+
+import msgspec
 
 from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.cli.errors import CommandError, NeedsKubectl
@@ -14,11 +17,23 @@ from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show import output
-from orchestrator.cli.show.event_rows import build_event_rows, event_sort_key, get_last_timestamp
-from orchestrator.terminal.table import compute_column_widths, format_row, format_table
+from orchestrator.cli.show.event_rows import (
+    Event,
+    EventMetadata,
+    build_event_rows,
+    event_sort_key,
+    get_last_timestamp,
+    read_event,
+)
+from orchestrator.terminal.table import TableFormatter
 
 Object = dict[str, Any]
-HEADER = ["LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE"]
+HEADER = ("LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE")
+
+
+class EventList(msgspec.Struct):
+    metadata: EventMetadata
+    items: list[Event] | None = None
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -37,35 +52,47 @@ def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
         events = session.find_resource("events")
         selector, group = build_object_selector(session, options.about)
-        path, query = events.build_path(session.namespace), {"fieldSelector": selector}
-        listing = session.connection.get(path, query)
-        selected = sorted(listing.get("items") or (), key=event_sort_key)
-        selected = [event for event in selected if is_selected(event, event_types, group)]
-        if output.needs_full_objects(options.output):
-            if options.watch:
-                raise NeedsKubectl("podium events --watch prints only a table")
-            objects = [(events, {"apiVersion": "v1", "kind": "Event", **event}) for event in selected]
-            print(
-                *output.format_objects(objects, options.output, single=False, managed=options.show_managed_fields),
-                sep="\n",
-            )
+        is_wanted = partial(is_selected, event_types, group)
+        if not output.needs_full_objects(options.output):
+            print_table(session, events.build_path(session.namespace), {"fieldSelector": selector}, is_wanted, options)
             return 0
-        column_widths = print_event_table(selected, session, options)
-        start = {
-            "resourceVersion": listing["metadata"]["resourceVersion"],
-            "timeoutSeconds": math.ceil(options.request_timeout or 0) or None,
-        }
-        for change in session.connection.watch_events(path, query | start) if options.watch else ():
-            if change["type"] != "DELETED" and is_selected(event := change["object"], event_types, group):
-                [row] = build_event_rows(
-                    [event], get_reference_time(event, session.now), namespaces=not session.namespace
-                )
-                column_widths = compute_column_widths([row], column_widths)
-                print(format_row(row, column_widths), flush=True)
+        if options.watch:
+            raise NeedsKubectl("podium events --watch prints only a table")
+        pairs = [(read_event(obj), obj) for obj in session.list(events, fields=selector)]
+        pairs.sort(key=lambda pair: event_sort_key(pair[0]))
+        objects = [(events, obj) for event, obj in pairs if is_wanted(event)]
+        print(
+            *output.format_objects(objects, options.output, single=False, managed=options.show_managed_fields), sep="\n"
+        )
     return 0
 
 
-def get_reference_time(event: Object, now: float) -> float:
+def print_table(
+    session: CommandSession, path: str, query: Object, is_wanted: Callable[[Event], bool], options: argparse.Namespace
+) -> None:
+    listing, namespaces = session.connection.get_fields(path, query, EventList), not session.namespace
+    cells = build_event_rows(
+        sorted(filter(is_wanted, listing.items or ()), key=event_sort_key), session.now, namespaces=namespaces
+    )
+    if not cells and not options.watch:
+        print(f"No events found{f' in {session.namespace} namespace' if session.namespace else ''}", file=sys.stderr)
+        return
+    if not options.no_headers:
+        cells.insert(0, ("NAMESPACE", *HEADER) if namespaces else HEADER)
+    table = TableFormatter()
+    if cells:
+        print("\n".join(table.format_rows(cells)), flush=True)
+    start = {
+        "resourceVersion": listing.metadata.resourceVersion,
+        "timeoutSeconds": math.ceil(options.request_timeout or 0) or None,
+    }
+    for change in session.connection.watch_events(path, query | start) if options.watch else ():
+        if change["type"] != "DELETED" and is_wanted(event := read_event(change["object"])):
+            cells = build_event_rows([event], get_reference_time(event, session.now), namespaces=namespaces)
+            print(*table.format_rows(cells), flush=True)
+
+
+def get_reference_time(event: Event, now: float) -> float:
     """The reference time for an event's age: never before the event, in case the cluster's clock is ahead."""
     return max(now, get_last_timestamp(event) or now)
 
@@ -78,22 +105,8 @@ def build_object_selector(session: CommandSession, reference: str) -> tuple[str,
     return f"involvedObject.kind={resource.kind},involvedObject.name={escape_field_value(name)}", resource.group
 
 
-def is_selected(event: Object, types: set[str], group: str | None) -> bool:
+def is_selected(types: set[str], group: str | None, event: Event) -> bool:
     """Kinds of different groups can have one name. An Event that names no API version may belong to any of them."""
-    api_version = (event.get("involvedObject") or {}).get("apiVersion")
-    if group is not None and api_version and api_version.rpartition("/")[0] != group:
+    if group is not None and (version := event.involvedObject.apiVersion) and version.rpartition("/")[0] != group:
         return False
-    return not types or str(event.get("type", "")).lower() in types
-
-
-def print_event_table(events: Sequence[Object], session: CommandSession, options: argparse.Namespace) -> list[int]:
-    """Print the table and return its column widths."""
-    cells = build_event_rows(events, session.now, namespaces=not session.namespace)
-    if not cells and not options.watch:
-        print(f"No events found{f' in {session.namespace} namespace' if session.namespace else ''}", file=sys.stderr)
-        return []
-    if not options.no_headers:
-        cells.insert(0, [*(["NAMESPACE"] if not session.namespace else []), *HEADER])
-    for text in format_table(cells):
-        print(text, flush=True)
-    return compute_column_widths(cells)
+    return not types or event.type.lower() in types

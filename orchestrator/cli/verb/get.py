@@ -22,7 +22,7 @@ from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show import output, rows
 from orchestrator.cli.show.rows import TableLayout
 from orchestrator.client.watch_timeouts import WATCH_SECONDS
-from orchestrator.terminal.table import compute_column_widths, format_row
+from orchestrator.terminal.table import TableFormatter, format_table
 
 Object = dict[str, Any]
 Requested = Collection | SelectedObject
@@ -125,7 +125,7 @@ def print_tables(session: CommandSession, requested: Sequence[Requested], option
         if lines := fetch_table_lines(
             session, list(entries), options, build_layout(resource, options, len(resources) > 1)
         ):
-            print(*([""] if printed and not options.no_headers else []), *lines, sep="\n")
+            print("\n".join(["", *lines] if printed and not options.no_headers else lines))
             printed = True
     if not (printed or session.exit_code or options.ignore_not_found):
         has_namespace = session.namespace and any(resource.namespaced for resource in resources)
@@ -137,17 +137,17 @@ def fetch_table_lines(
 ) -> list[str]:
     definitions: list[Object] = []
     table_rows: list[Object] = []
+    include = "Object" if options.sort_by else "" if table_layout.shows_metadata else "None"
     for entry in entries:
-        for document in fetch_documents(session, entry, options, TABLE, "Object" if options.sort_by else ""):
+        for document in fetch_documents(session, entry, options, TABLE, include):
             page = rows.convert_to_table(document, session.now)
             definitions = definitions or page.get("columnDefinitions") or []
             table_rows += page.get("rows") or []
     sort_by_path(table_rows, options.sort_by, "object")
-    cells = [rows.build_row_cells(row, definitions, table_layout) for row in table_rows]
+    cells = rows.build_rows(table_rows, definitions, table_layout)
     if cells and not options.no_headers:
         cells.insert(0, rows.build_header(definitions, table_layout))
-    columns = compute_column_widths(cells)
-    return [format_row(row, columns) for row in cells]
+    return format_table(cells)
 
 
 def watch_and_print(
@@ -182,7 +182,7 @@ def watch_and_print(
 
 
 class WatchPrinter:
-    """Prints the rows or objects of a watch. Column widths only grow, so later rows stay aligned."""
+    """Prints the rows or objects of a watch."""
 
     def __init__(
         self, session: CommandSession, resource: DiscoveredResource, options: argparse.Namespace, *, full_objects: bool
@@ -193,7 +193,7 @@ class WatchPrinter:
         self._options = options
         self._full_objects = full_objects
         self._definitions: list[Object] = []
-        self._column_widths: list[int] = []
+        self._table = TableFormatter()
         self._header_printed = options.no_headers
 
     def print_listing(self, document: Object) -> None:
@@ -234,10 +234,9 @@ class WatchPrinter:
 
     def _print_rows(self, table: Object) -> None:
         self._definitions = table.get("columnDefinitions") or self._definitions
-        cells = [rows.build_row_cells(row, self._definitions, self._layout) for row in table.get("rows") or ()]
+        cells = rows.build_rows(table.get("rows") or (), self._definitions, self._layout)
         if cells and not self._header_printed:
             cells.insert(0, rows.build_header(self._definitions, self._layout))
             self._header_printed = True
-        self._column_widths = compute_column_widths(cells, self._column_widths)
-        for row in cells:
-            print(format_row(row, self._column_widths), flush=True)
+        for line in self._table.format_rows(cells):
+            print(line, flush=True)

@@ -40,6 +40,13 @@ PIECES = [
     '"',
     "\\",
     "x" * 130,
+    "\r",
+    "\x1b",
+    "\ufeff",
+    "'",
+    "null",
+    "2026-01-02",
+    "12:30",
 ]
 
 
@@ -53,7 +60,7 @@ def generate_value(chance, depth):
         return {key: generate_value(chance, depth - 1) for key in keys}
     if depth and roll < 0.6:
         return [generate_value(chance, depth - 1) for _ in range(size)]
-    return chance.choice([generate_text(), generate_text(), None, True, 0, 2**63 - 1, 1.5])
+    return chance.choice([generate_text(), generate_text(), None, True, 0, 2**63 - 1, -7, 1.5, -2.5e-9])
 
 
 def test_generated_documents_read_back_unchanged_and_have_the_layout_of_the_libraries():

@@ -4,6 +4,7 @@ import socket
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
+import msgspec
 import pytest
 
 from orchestrator import StatusError
@@ -103,3 +104,10 @@ def test_an_error_response_is_a_status_error_that_ends_the_command_with_one_line
     assert isinstance(error, StatusError)
     assert isinstance(error, CommandError)
     assert (error.code, error.reason, error.exit_code, str(error)) == (404, "NotFound", 1, 'pods "web" not found')
+
+
+def test_a_response_without_the_declared_fields_is_a_one_line_error(monkeypatch):
+    connection = ApiConnection(ClusterAccess(server="https://example:6443"))
+    monkeypatch.setattr(connection, "_exchange", lambda *_: (200, b'{"count": "many", "other": 1}'))
+    with pytest.raises(CommandError, match=r"response for /events is invalid: Expected `int`, got `str`"):
+        connection.get_fields("/events", {}, msgspec.defstruct("Counted", [("count", int)]))

@@ -13,15 +13,15 @@ ROW = {
 
 
 def test_columns_of_a_lower_priority_are_printed_only_when_wide() -> None:
-    assert rows.build_row_cells(ROW, DEFINITIONS, TableLayout()) == ["web", "1/1"]
-    assert rows.build_row_cells(ROW, DEFINITIONS, TableLayout(wide=True)) == ["web", "1/1", "10.0.0.1"]
+    assert rows.build_rows([ROW], DEFINITIONS, TableLayout())[0] == ["web", "1/1"]
+    assert rows.build_rows([ROW], DEFINITIONS, TableLayout(wide=True))[0] == ["web", "1/1", "10.0.0.1"]
     assert rows.build_header(DEFINITIONS, TableLayout()) == ["NAME", "READY"]
 
 
 def test_the_namespace_is_the_first_column_and_labels_the_last() -> None:
     layout = TableLayout(namespaces=True, labels=True, label_columns=("app.io/tier", "none"))
     assert rows.build_header(DEFINITIONS, layout) == ["NAMESPACE", "NAME", "READY", "TIER", "NONE", "LABELS"]
-    assert rows.build_row_cells(ROW, DEFINITIONS, layout) == [
+    assert rows.build_rows([ROW], DEFINITIONS, layout)[0] == [
         "shop",
         "web",
         "1/1",
@@ -32,7 +32,7 @@ def test_the_namespace_is_the_first_column_and_labels_the_last() -> None:
 
 
 def test_names_include_the_type_if_several_types_are_listed() -> None:
-    assert rows.build_row_cells(ROW, DEFINITIONS, TableLayout(prefix="pod/"))[0] == "pod/web"
+    assert rows.build_rows([ROW], DEFINITIONS, TableLayout(prefix="pod/"))[0][0] == "pod/web"
 
 
 def test_a_list_of_a_server_without_tables_shows_names_and_ages() -> None:
@@ -45,6 +45,6 @@ def test_an_absent_cell_is_none_in_brackets() -> None:
         "<none>",
         "true",
         "3",
-        "a\\nb",
+        "a\nb",
         "[x 1]",
     ]
