@@ -206,8 +206,13 @@ class SessionActor(Actor):
             finished = SessionFinished(await self._stream.finish())
         except (RuntimeFailure, OSError) as failure:
             finished = SessionFinished(error=str(failure))
+        await self._finish(finished)
+
+    async def _finish(self, finished: SessionFinished) -> None:
+        """A subscriber in another process ends first, because a ``Down`` would overtake output that waits for room."""
         await self._subscriber.tell(finished)
-        self.context.stop()
+        if self._subscriber.node == self.context.ref.node:
+            self.context.stop()
 
     async def _end_if_abandoned(self, is_container_running: Callable[[], bool]) -> None:
         # Counting the checks, not the time, lets output that arrived while the event loop was blocked be read first.
@@ -215,8 +220,7 @@ class SessionActor(Actor):
             await self.context.clock.sleep(1)
             if self._silent_seconds is not None and not is_container_running():
                 self._silent_seconds += 1
-        await self._subscriber.tell(SessionFinished(error="the container is not running"))
-        self.context.stop()
+        await self._finish(SessionFinished(error="the container is not running"))
 
     async def _pump_input(self) -> None:
         taken = 0

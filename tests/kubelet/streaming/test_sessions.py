@@ -5,8 +5,11 @@ import asyncio
 import pytest
 
 from actors import Actor, System, temporary
+from actors.remoting.limits import Limits
+from orchestrator.apiserver.streaming.sink import MonitorSession, SessionSink
 from orchestrator.client.nodes.sessions import OUTPUT_CREDIT, Credit, Output, SessionFinished
 from orchestrator.kubelet.streaming.sessions import ABANDONED_SECONDS, LogStream, SessionActor
+from tests.actors.remoting.nodes import two_nodes
 
 
 class Subscriber(Actor):
@@ -60,3 +63,20 @@ async def test_a_slow_client_gets_all_output_of_a_container_that_has_ended(open_
     await session.tell(Credit(1))
     await asyncio.sleep(1)
     assert received == [Output(1, b"x")] * (OUTPUT_CREDIT + 1) + [SessionFinished()]
+
+
+async def test_the_end_of_a_session_in_another_process_does_not_overtake_its_output():
+    async def send_large_chunks():
+        for _ in range(8):
+            yield bytes(4096)
+
+    async with two_nodes(limits=Limits(window_bytes=4096)) as (worker, daemon):
+        frames = asyncio.Queue()
+        sink = await daemon.spawn(SessionSink, frames, asyncio.Semaphore(), asyncio.Event(), name="sink")
+        stream = LogStream(send_large_chunks())
+        await worker.spawn(SessionActor, stream, worker.ref("sink", "b"), name="session", restart=temporary)
+        await sink.ask(MonitorSession(daemon.ref("session", "a")))
+        assert [await frames.get() for _ in range(9)] == [Output(1, bytes(4096))] * 8 + [SessionFinished()]
+        await daemon.stop_actor(sink)
+        await asyncio.sleep(1)
+        assert "session" not in worker.cells
