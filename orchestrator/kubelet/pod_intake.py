@@ -20,6 +20,7 @@ from orchestrator.kubelet.pods.resizer import Resizer
 from orchestrator.kubelet.pods.restart import reset_backoffs_of_changed_images
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.unreadable import UnreadPod
+from orchestrator.kubelet.runtime.runtime import ResumingRuntime
 
 
 class PodIntake:
@@ -143,6 +144,10 @@ class PodIntake:
         pod, node = pod_state.pod(), self._parts.node
         if "containerStatuses" in pod.status:
             self._set_resize(pod_state, restore_resize(pod))
+            if isinstance(runtime := self._parts.runtime, ResumingRuntime) and runtime.claim_survivor(pod_state.uid):
+                from orchestrator.kubelet.pods.resuming import resume_pod  # Only forks and worker processes need it.
+
+                resume_pod(pod_state, runtime, self._parts.config.settings.max_restart_seconds)
         verdict = check_admission(pod_state, self._pod_states, self._parts.config.settings.unsafe_sysctls)
         if (node.shutting_down or node.pressure) and verdict is None and is_new(pod):
             verdict = SHUTDOWN_REJECTION if node.shutting_down else find_pressure_rejection(pod_state, node.pressure)

@@ -3,7 +3,8 @@
 In reading order:
 
 - ``pod`` (a typed view of the object), ``qos``, ``observed`` (what runs), ``state`` (all that the kubelet knows of a
-  pod), ``archive`` (what has run, on the node's disk), ``pruned`` (containers that the runtime no longer has)
+  pod), ``archive`` (what has run, on the node's disk), ``pruned`` (containers that the runtime no longer has),
+  ``resuming`` (simulated containers that go on in another process)
 - ``worker`` (the loop), ``task_worker`` (the loop in a task for each pod), ``wake_queue`` (when the loop runs next),
   ``clock_shift`` (follows jumps of the clock)
 - ``plan``, ``termination_plan``, ``restart``, ``backoff``, ``retries`` (pure: decide what to do), ``action``

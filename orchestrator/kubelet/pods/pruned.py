@@ -54,7 +54,7 @@ def restore_lost_containers(
 
 def _parse_started_containers(pod: Pod) -> list[RuntimeContainer]:
     statuses = (status for field in STATUS_FIELDS for status in pod.status.get(field) or ())
-    return [container for status in statuses if (container := _parse_started_container(pod.uid, status)) is not None]
+    return [container for status in statuses if (container := parse_started_container(pod.uid, status)) is not None]
 
 
 def restore_pruned_containers(
@@ -72,7 +72,7 @@ def restore_pruned_containers(
             current = observed.containers.get(status["name"])
             if current is not None and current.attempt >= status.get("restartCount", 0):
                 continue
-            recorded = _parse_started_container(pod.uid, status)
+            recorded = parse_started_container(pod.uid, status)
             if recorded is not None and _was_pruned(pod, observed, recorded, now):
                 _restore_container(observed, recorded, now)
 
@@ -125,7 +125,7 @@ def _was_pruned(pod: Pod, observed: ObservedPod, container: RuntimeContainer, no
     return observed.sandbox.attempt > 0 or int(observed.sandbox.created_at) <= container.started_at <= now
 
 
-def _parse_started_container(pod_uid: str, status: Object) -> RuntimeContainer | None:
+def parse_started_container(pod_uid: str, status: Object) -> RuntimeContainer | None:
     """The latest attempt in a container status; None unless that attempt is running or has exited."""
     if not status.get("containerID"):
         return None

@@ -7,7 +7,7 @@ identified by pod UID, name and attempt, and the runtime refuses to create the s
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from enum import StrEnum
 from pathlib import Path
 from typing import Protocol, runtime_checkable
@@ -397,6 +397,17 @@ class ResizableRuntime(Protocol):
 
         Without effect if the runtime does not enforce it.
         """
+
+
+@runtime_checkable
+class ResumingRuntime(Protocol):
+    """A runtime whose containers end with its process, and can go on in another process."""
+
+    def claim_survivor(self, pod_uid: str) -> bool:
+        """Whether the pod ran in a process that this one replaces. True at most once for a pod."""
+
+    def resume_pod(self, pod: RuntimePod, labels: dict[str, str], configs: Sequence[ContainerConfig]) -> None:
+        """Add a pod whose containers are in the given states. ``configs`` has an entry for each container."""
 
 
 @runtime_checkable

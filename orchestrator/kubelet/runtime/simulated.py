@@ -62,7 +62,12 @@ from orchestrator.kubelet.runtime.simulated_responses import (
     find_page,
 )
 from orchestrator.kubelet.runtime.simulated_usage import measure_container, measure_memory
-from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE, KILLED_EXIT_CODE, SimulatedWorld
+from orchestrator.kubelet.runtime.simulated_world import (
+    DEFAULT_MACHINE,
+    KILLED_EXIT_CODE,
+    SimulatedWorld,
+    format_container_id,
+)
 from orchestrator.kubelet.runtime.stage import Stage
 from orchestrator.kubelet.support import RuntimeSupport
 
@@ -96,6 +101,7 @@ class SimulatedRuntime:
 
     __slots__ = (
         "_clock",
+        "_has_lost_power",
         "_labels",
         "_machine",
         "_next_address_index",
@@ -124,6 +130,7 @@ class SimulatedRuntime:
         self.range = world.allocate_pod_range() if world.dual_stack else None
         """The address range of the node's pods. None if all nodes share one range."""
         self._next_address_index = 0
+        self._has_lost_power = False
         self._notify: Notify = _ignore_change
         self._labels, self._stages, self._plays = world.labels, world.stages, world.playing
 
@@ -186,6 +193,7 @@ class SimulatedRuntime:
 
     def power_off(self) -> None:
         """Simulate a power cut: all containers end as containerd reports it, and all sandboxes lose their network."""
+        self._has_lost_power = True
         for pod in list(self._pods.values()):
             for container in pod.containers:
                 if container.state is not RunState.EXITED:
@@ -194,6 +202,30 @@ class SimulatedRuntime:
             current = self._pods[pod.uid]
             if current.sandbox is not None:
                 self._pods[pod.uid] = replace(current, sandbox=replace(current.sandbox, ready=False))
+
+    def claim_survivor(self, pod_uid: str) -> bool:
+        if pod_uid not in self._world.survivors:
+            return False
+        self._world.survivors.remove(pod_uid)
+        return not self._has_lost_power and pod_uid not in self._pods
+
+    def resume_pod(self, pod: RuntimePod, labels: dict[str, str], configs: Sequence[ContainerConfig]) -> None:
+        """Each container goes on at its present age, by the current rules. One that had not begun to run starts."""
+        self._pods[pod.uid] = pod
+        if labels:
+            self._labels[pod.uid] = intern_labels(labels)
+        for container, config in zip(pod.containers, configs, strict=True):
+            rule = self._world.behaviours.after_pull.find_rule(container.image, labels)
+            self._register_container(container, config, rule)
+            if container.state is RunState.CREATED:
+                self._start_container(container)
+            elif container.state is RunState.RUNNING:
+                if rule.behaviour.exit_code:
+                    self._world.crash_reports[container.id] = self._bind_failure_report(container)
+                seconds = self._compute_run_seconds(container, rule.behaviour)
+                self._schedule_run(container, rule.behaviour, seconds, age=self._clock.time() - container.started_at)
+            elif _has_lines(rule.behaviour):
+                self._write_lines(container, rule.behaviour)
 
     async def create_sandbox(self, config: SandboxConfig) -> Sandbox:
         uid = intern(config.pod_uid)
@@ -224,7 +256,7 @@ class SimulatedRuntime:
         for _ in range(size):
             address = str(self.range[2 + self._next_address_index])
             self._next_address_index = (self._next_address_index + 1) % size
-            if address not in used:
+            if address not in used and address not in self._world.inherited_addresses:
                 return intern(address)
         raise RuntimeFailure("NetworkNotReady", f"every address of {self.range} is in use")
 
@@ -246,6 +278,8 @@ class SimulatedRuntime:
         pod = self._pods.pop(pod_uid, None)
         for container in pod.containers if pod is not None else ():
             self._world.forget_container(container.id)
+        if pod is not None and pod.sandbox is not None and self._world.inherited_addresses:
+            self._world.inherited_addresses.discard(pod.sandbox.ip)
         self._labels.pop(pod_uid, None)
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
@@ -262,7 +296,7 @@ class SimulatedRuntime:
         pod = self._pods.get(pod_uid)
         if pod is None or pod.sandbox is None or not pod.sandbox.ready:
             raise RuntimeFailure("SandboxNotReady", f"pod {pod_uid} has no ready sandbox")
-        container_id = f"{pod_uid}.{config.name}.{config.attempt}"
+        container_id = format_container_id(pod_uid, config.name, config.attempt)
         if pod.containers and self._find_container(container_id) is not None:
             raise RuntimeFailure("ContainerExists", f"container {container_id} was created before")
         container = RuntimeContainer(
@@ -282,19 +316,7 @@ class SimulatedRuntime:
         if behaviour.pull_error:
             raise self._world.fail_pull(rule, config.image)
         self._pods[pod_uid] = replace(pod, containers=(*pod.containers, container))
-        if config.role is not ContainerRole.MAIN:
-            self._world.roles[container_id] = config.role
-        if (config.command or config.args) and (
-            config.role is ContainerRole.INIT or JOB_LABEL in self._labels.get(pod_uid, ())
-        ):
-            self._world.commands[container_id] = (*config.command, *config.args)
-        if config.termination_message_policy != "File":
-            self._world.from_logs.add(container_id)
-        if config.memory_bytes:
-            self._world.memory_limits[container_id] = config.memory_bytes
-        if behaviour is not DEFAULT:
-            self._report_match(rule, container_id)
-        self._report_command_rules(container)
+        self._register_container(container, config, rule)
         if behaviour.play is not None:
             arguments = (*config.command, *config.args)
             stage = Stage(self._clock, f"{pod.namespace}/{pod.name}", config.name, config.image, arguments)
@@ -304,9 +326,26 @@ class SimulatedRuntime:
             self._stages[container_id], self._world.logs[container_id] = stage, stage.output
         return container_id
 
+    def _register_container(self, container: RuntimeContainer, config: ContainerConfig, rule: Rule) -> None:
+        if config.role is not ContainerRole.MAIN:
+            self._world.roles[container.id] = config.role
+        if (config.command or config.args) and (
+            config.role is ContainerRole.INIT or JOB_LABEL in self._labels.get(container.pod_uid, ())
+        ):
+            self._world.commands[container.id] = (*config.command, *config.args)
+        if config.termination_message_policy != "File":
+            self._world.from_logs.add(container.id)
+        if config.memory_bytes:
+            self._world.memory_limits[container.id] = config.memory_bytes
+        if rule.behaviour is not DEFAULT:
+            self._report_match(rule, container.id)
+        self._report_command_rules(container)
+
     async def start_container(self, container_id: str) -> None:
-        container = self._require_container(container_id)
-        behaviour = self._behaviour_for(container)
+        self._start_container(self._require_container(container_id))
+
+    def _start_container(self, container: RuntimeContainer) -> None:
+        container_id, behaviour = container.id, self._behaviour_for(container)
         if behaviour.exit_code:
             self._world.crash_reports[container_id] = self._bind_failure_report(container)
         delay = behaviour.start_seconds
@@ -322,12 +361,24 @@ class SimulatedRuntime:
         container = self._find_container(container_id)
         if container is None or container.state is not RunState.CREATED:
             return
-        role = self._world.roles.get(container_id, ContainerRole.MAIN)
-        seconds = compute_run_seconds(behaviour, role, is_job=JOB_LABEL in self._labels.get(container.pod_uid, ()))
+        seconds = self._compute_run_seconds(container, behaviour)
         state = RunState.CREATED if seconds is not None and seconds < LISTING_SECONDS else RunState.RUNNING
         container = replace(container, state=state, starting=True, started_at=self._clock.time())
         self._replace_container(container)
-        if behaviour.log_lines or behaviour.error_lines or behaviour.timed_lines:
+        self._schedule_run(container, behaviour, seconds, age=0.0)
+        if notify:
+            self._notify(container.pod_uid)
+
+    def _compute_run_seconds(self, container: RuntimeContainer, behaviour: Behaviour) -> float | None:
+        role = self._world.roles.get(container.id, ContainerRole.MAIN)
+        return compute_run_seconds(behaviour, role, is_job=JOB_LABEL in self._labels.get(container.pod_uid, ()))
+
+    def _schedule_run(
+        self, container: RuntimeContainer, behaviour: Behaviour, seconds: float | None, *, age: float
+    ) -> None:
+        """Arrange what happens from ``age`` on to a container whose whole run takes ``seconds``."""
+        container_id = container.id
+        if _has_lines(behaviour):
             self._write_lines(container, behaviour)
         if behaviour.play is not None and container_id in self._stages:
             running = self._run_coroutine(container_id, behaviour)
@@ -336,9 +387,8 @@ class SimulatedRuntime:
             self._world.call_later(LISTING_SECONDS, lambda: self._check_memory(container_id))
         if seconds is not None:
             self._world.batch_behaviours[container_id] = behaviour
-            self._world.call_later(seconds, partial(self._finish_run, container_id, behaviour, behaviour.exit_code))
-        if notify:
-            self._notify(container.pod_uid)
+            finish_run = partial(self._finish_run, container_id, behaviour, behaviour.exit_code)
+            self._world.call_later(max(seconds - age, 0.0), finish_run)
 
     def _finish_run(self, container_id: str, behaviour: Behaviour, code: int) -> None:
         if behaviour.memory_curve is not None or behaviour.memory_bytes != DEFAULT.memory_bytes:
@@ -537,16 +587,17 @@ class SimulatedRuntime:
     def _write_lines(self, container: RuntimeContainer, behaviour: Behaviour) -> None:
         """Write the lines that are due, and schedule the others."""
         log, started_at = self._world.logs.setdefault(container.id, SimulatedLog()), container.started_at
-        log.is_scripted = bool(behaviour.log_lines or behaviour.error_lines or behaviour.timed_lines)
+        log.is_scripted = _has_lines(behaviour)
         for line in behaviour.log_lines:
             log.write(started_at, line)
         for line in behaviour.error_lines:
             log.write(started_at, line, stderr=True)
-        current_age = self._clock.time() - started_at
+        has_exited = container.state is RunState.EXITED
+        current_age = (container.finished_at if has_exited else self._clock.time()) - started_at
         for age, line in behaviour.timed_lines:
             if age <= current_age:
                 log.write(started_at + age, line)
-            else:
+            elif not has_exited:
                 self._world.call_later(age - current_age, partial(log.write, started_at + age, line))
 
     async def collect_stats(self) -> list[PodMetrics]:
@@ -625,6 +676,10 @@ class SimulatedRuntime:
         pod = self._pods[container.pod_uid]
         containers = tuple(container if existing.id == container.id else existing for existing in pod.containers)
         self._pods[pod.uid] = replace(pod, containers=containers)
+
+
+def _has_lines(behaviour: Behaviour) -> bool:
+    return bool(behaviour.log_lines or behaviour.error_lines or behaviour.timed_lines)
 
 
 def _find_answer(sources: Sequence[Commands], command: list[str]) -> tuple[int, str] | None:

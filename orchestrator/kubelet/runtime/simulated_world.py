@@ -34,6 +34,10 @@ DEFAULT_MACHINE = MachineInfo(
 )
 
 
+def format_container_id(pod_uid: str, name: str, attempt: int) -> str:
+    return f"{pod_uid}.{name}.{attempt}"
+
+
 class NotifyingRuntime(Protocol):
     """A runtime whose ``notify_all_pods`` reports all of its pods as changed."""
 
@@ -60,6 +64,10 @@ class SimulatedWorld:
         self._address_count = share - 2 if member else ADDRESS_COUNT
         self._first_address = FIRST_ADDRESS + member % MAX_MEMBERS * share
         self._next_address_index = 0
+        self.survivors: set[str] = set()
+        """The uids of the pods that are yet to resume from their status."""
+        self.inherited_addresses: set[str] = set()
+        """The addresses that pods have brought along from another process."""
         self._timers: list[tuple[float, int, Callable[[], None]]] = []
         self._sequence = 0
         self._armed_for: float | None = None
@@ -101,6 +109,12 @@ class SimulatedWorld:
         self._behaviours = behaviours
         for runtime in self.runtimes:
             runtime.notify_all_pods()
+
+    def inherit_pod(self, uid: str, address: str) -> None:
+        """Let a pod of another process resume. Call this for all such pods before any node starts a new pod."""
+        self.survivors.add(uid)
+        if address:
+            self.inherited_addresses.add(intern(address))
 
     def fail_pull(self, rule: Rule, image: str, policy: str = "") -> ImageFailure:
         """Count a rule with ``pull_error`` as used, and return its error."""
@@ -148,9 +162,12 @@ class SimulatedWorld:
         return f"{IPV6_PREFIX}{high:x}:{low:x}"
 
     def allocate_address(self) -> str:
-        number = self._first_address + self._next_address_index
-        self._next_address_index = (self._next_address_index + 1) % self._address_count
-        return intern(f"{number >> 24}.{number >> 16 & 255}.{number >> 8 & 255}.{number & 255}")
+        while True:
+            number = self._first_address + self._next_address_index
+            self._next_address_index = (self._next_address_index + 1) % self._address_count
+            address = f"{number >> 24}.{number >> 16 & 255}.{number >> 8 & 255}.{number & 255}"
+            if address not in self.inherited_addresses:
+                return intern(address)
 
     def call_later(self, seconds: float, function: Callable[[], None]) -> None:
         """Call ``function`` in ``seconds``. Calls for the same time keep their order."""

@@ -147,20 +147,7 @@ class MinimalVolumeManager:
     async def build_container_config(
         self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None
     ) -> ContainerConfig:
-        container = pod.container(name)
-        assert container is not None, name
-        return ContainerConfig(
-            name,
-            attempt,
-            container.image,
-            image_id,
-            command=tuple(container.command or ()),
-            args=tuple(container.args or ()),
-            env=tuple((variable.name, variable.value) for variable in container.env or ()),
-            memory_bytes=_memory_limit(container),
-            role=container_role(pod, container),
-            termination_message_policy=container.termination_message_policy,
-        )
+        return build_minimal_container_config(pod, name, attempt, image_id)
 
     def login_finder(self, pod_state: PodState) -> FindLogins | None:
         return None
@@ -170,6 +157,23 @@ class MinimalVolumeManager:
 
     async def remove_volumes(self, pod_uid: str) -> None:
         return None
+
+
+def build_minimal_container_config(pod: Pod, name: str, attempt: int, image_id: str) -> ContainerConfig:
+    container = pod.container(name)
+    assert container is not None, name
+    return ContainerConfig(
+        name,
+        attempt,
+        container.image,
+        image_id,
+        command=tuple(container.command or ()),
+        args=tuple(container.args or ()),
+        env=tuple((variable.name, variable.value) for variable in container.env or ()),
+        memory_bytes=_memory_limit(container),
+        role=container_role(pod, container),
+        termination_message_policy=container.termination_message_policy,
+    )
 
 
 def _memory_limit(container: Container) -> int:
