@@ -105,12 +105,14 @@ class ClusterConfig:
 
     By default, a daemon with 100 nodes or more runs its controllers and its scheduler in a worker process, if a second
     core is free at the start and the daemon is not one of several members. With simulated nodes and four free cores,
-    such a daemon uses ``api-server: each``, unless it has an audit log, ``delays`` or an etcd. The limits of its
-    cgroup count: one worker needs 768 MiB of memory, and ``api-server: each`` needs 1.75 GiB.
+    such a daemon uses ``api-server: each``, unless it has an audit log, ``delays`` or an etcd. With five, its
+    kubelets get a worker unless they have static pods, and with six so do the controllers of ReplicaSets and Jobs. The
+    limits of its cgroup count: one worker needs 768 MiB of memory, ``api-server: each`` needs 1.75 GiB, and each
+    further worker 512 MiB.
 
     With ``api-server: each``, each worker process validates and admits the writes of its own components. If no
-    component is placed, the daemon starts one worker, or two if three cores are free. This value cannot be
-    combined with an audit log.
+    component is placed, the daemon starts one worker, or two if three cores are free, and more as above. This value
+    cannot be combined with an audit log.
     """
     apiserver: dict[str, Any] = field(default_factory=dict)
     """Settings of the API server, named like the flags of kube-apiserver."""

@@ -31,33 +31,46 @@ GROUPS = {"controllers": CONTROLLER_PARTS, "all": PARTS}
 ONE_PROCESS = "none"
 """The value of ``--place`` that assigns every component to the daemon's process, whose name is ""."""
 AUTOMATIC_PLACEMENT = dict.fromkeys(("scheduler", *CONTROLLER_PARTS), "worker")
-"""The kubelets stay in the daemon's process, because simulated containers would end with a worker process. So does the
-HTTP server: in another process, it serves reads and unchanged applies more slowly."""
+"""The HTTP server stays in the daemon's process: in another, it serves reads and unchanged applies more slowly."""
+POD_CONTROLLERS = ("replicaset-controller", "job-controller")
+"""These create most pods, which is about half of the work of all controllers."""
 API_SERVER, EACH_PROCESS = "api-server", "each"
 LARGE_CLUSTER_NODES = 100
 MIN_FREE_CORES = 1.5
 MIN_FREE_CORES_FOR_API_SERVERS = 3.5
 """Four cores, of which other programs use less than half of one."""
+MIN_FREE_CORES_FOR_KUBELETS = MIN_FREE_CORES_FOR_API_SERVERS + 1
+MIN_FREE_CORES_FOR_POD_CONTROLLERS = MIN_FREE_CORES_FOR_KUBELETS + 1
 
 
 def choose_placement(
-    place: dict[str, str], nodes: int, measure_free_cores: Callable[[], float], *, allows_api_servers: bool = False
+    place: dict[str, str],
+    nodes: int,
+    measure_free_cores: Callable[[], float],
+    *,
+    allows_api_servers: bool = False,
+    can_move_kubelets: bool = False,
 ) -> dict[str, str]:
     """``place`` if it assigns a component, and else the placement that suits the cluster's size and the free cores."""
     if place == {API_SERVER: EACH_PROCESS}:
-        return _place_with_api_servers(measure_free_cores())
+        return _place_with_api_servers(measure_free_cores(), can_move_kubelets)
     if place or nodes < LARGE_CLUSTER_NODES or not hasattr(os, "fork"):
         return place
     free_cores = measure_free_cores()
     if allows_api_servers and free_cores >= MIN_FREE_CORES_FOR_API_SERVERS:
-        return _place_with_api_servers(free_cores)
+        return _place_with_api_servers(free_cores, can_move_kubelets)
     return dict(AUTOMATIC_PLACEMENT) if free_cores >= MIN_FREE_CORES else place
 
 
-def _place_with_api_servers(free_cores: float) -> dict[str, str]:
-    """A third worker would not help: with two, the daemon's process is the busiest."""
+def _place_with_api_servers(free_cores: float, can_move_kubelets: bool) -> dict[str, str]:
+    """Each further worker relieves the process that is the busiest without it."""
     scheduler = "scheduler" if free_cores >= MIN_FREE_CORES + 1 else "worker"
-    return {**AUTOMATIC_PLACEMENT, "scheduler": scheduler, API_SERVER: EACH_PROCESS}
+    place = {**AUTOMATIC_PLACEMENT, "scheduler": scheduler, API_SERVER: EACH_PROCESS}
+    if can_move_kubelets and free_cores >= MIN_FREE_CORES_FOR_KUBELETS:
+        place["kubelets"] = "nodes"
+        if free_cores >= MIN_FREE_CORES_FOR_POD_CONTROLLERS:
+            place |= dict.fromkeys(POD_CONTROLLERS, "pods")
+    return place
 
 
 def parse_placement(text: str) -> dict[str, str]:

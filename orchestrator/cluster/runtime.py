@@ -71,6 +71,7 @@ means that a process hangs or is merely busy, and a restart would give a busy pr
 MEMBER_LIMITS = Limits(silence_seconds=8.0)
 """The default, made explicit so that it also applies to a member's worker processes."""
 CONTROLLERS_LEASE = "kube-controller-manager"
+CONTROLLERS_PATH = "control-plane/controllers"
 
 
 class ClusterRuntime:
@@ -205,7 +206,8 @@ class ClusterRuntime:
         if components.ports is not None:
             await spawn(build_supervisor(one_for_one, *nodes.build_port_specs(components)), name="kubelet-ports")
         managers = (*self._build_fleet_specs(), *nodes.build_joined_node_specs(components))
-        for spec in (*managers, *branches.build_addon_specs(components)):
+        addons = branches.build_addon_specs(components, has_kubelets=not self.config.place.get("kubelets"))
+        for spec in (*managers, *addons):
             await spawn(spec)
         if self.config.machine_address:
             await nodes.start_router(components)
@@ -362,6 +364,13 @@ class ClusterRuntime:
         )
         return await self.system.spawn(spec)
 
+    async def stop_controller(self, name: str) -> None:
+        """Stop a built-in controller until ``start_controller``."""
+        await self.system.stop_actor(self.system.ref(f"{CONTROLLERS_PATH}/{name}"))
+
+    async def start_controller(self, name: str) -> None:
+        await self.system.spawn(self._build_controller_spec(name), parent=self.system.ref(CONTROLLERS_PATH))
+
     def client_for(self, identity: Identity) -> Client:
         """A client that sends requests by mailbox as ``identity``."""
         return Client(self.mailboxes.create_transport(identity))
@@ -377,6 +386,10 @@ class ClusterRuntime:
         await self.nodes.stop_child(name)
         self.components.forget_factory(f"{KUBELET_PREFIX}{name}")
         self.node_factory.simulation.forget_node(name)
+        if process := self.config.place.get("kubelets"):
+            from orchestrator.cluster.nodes.placed import forget_placed_node
+
+            await forget_placed_node(self.system, process, name)
 
     async def stop_pods(self) -> None:
         """Stop the pods of this process's nodes, within the time limit in ``node_factory.stopping``."""

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
+from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -21,10 +22,12 @@ from orchestrator.client.protocol import Identity
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig, settings
 from orchestrator.cluster.host.loop import resolve_addresses_inline
+from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
 from orchestrator.cluster.membership import STORE_PATH
 from orchestrator.cluster.network.machine import MachineLayout
+from orchestrator.cluster.nodes.placed import NODE_KEEPER_PATH, NodeKeeper, inherit_pods
 from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX
 from orchestrator.cluster.renewal import KeyRenewer
 from orchestrator.cluster.specs import (
@@ -36,7 +39,7 @@ from orchestrator.cluster.specs import (
     build_supervisor,
 )
 from orchestrator.cluster.status_report import API_SERVER_PATH, WORKER_REPORTER, WorkerReporter
-from orchestrator.cluster.tree.branches import build_events_supervisor
+from orchestrator.cluster.tree.branches import build_addon_specs, build_events_supervisor
 from orchestrator.daemon.log.setup import configure_logging, log_as_daemon
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 from orchestrator.daemon.process import tune_process
@@ -112,6 +115,12 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
         await system.spawn(build_component_spec(restorer, "restorer"))
     if daemon_info["kubelets"]:
         await components.nodes.prepare(config.pod_cidr)
+    if daemon_info["kubelets"] and config.runtime == "simulated":
+        await system.spawn(build_component_spec(NodeKeeper, NODE_KEEPER_PATH, components))
+        for spec in build_addon_specs(components, has_kubelets=True):
+            await system.spawn(spec)
+        if daemon_info.get("resumes"):
+            await inherit_pods(Client(mailboxes.create_transport(ADMIN_IDENTITY)), components.nodes.simulation)
     return Worker(components, faults)
 
 
@@ -147,3 +156,14 @@ def member(worker: Worker, part: str) -> Actor:
     node = part.removeprefix(KUBELET_PREFIX)
     components.nodes.simulation.set_clock_skew(node, faults.state.clock_skews.get(node, 0.0))
     return faults.wrap_watcher(factory(), f"{node}/pods", f"nodes/{node}")
+
+
+def simulated_kubelet(worker: Worker, node: str, has_booted: bool, pod_range: str) -> Actor:
+    """Create the kubelet of a simulated node. A node that boots has no containers, whatever the pods' statuses say."""
+    simulation = worker.components.nodes.simulation
+    if pod_range:
+        simulation.assigned_ranges[node] = IPv4Network(pod_range)
+    kubelet = member(worker, f"{KUBELET_PREFIX}{node}")
+    if not has_booted:
+        simulation.power_off(node)
+    return kubelet

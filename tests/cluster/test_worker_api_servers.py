@@ -29,7 +29,11 @@ wait_for = partial(wait_until, timeout_seconds=60, interval_seconds=0.05)
 @pytest.mark.parametrize(
     ("fields", "free_cores", "workers", "has_servers"),
     [
-        ({}, 7.9, {"worker", "scheduler"}, True),
+        ({}, 7.9, {"worker", "scheduler", "nodes", "pods"}, True),
+        ({}, 4.8, {"worker", "scheduler", "nodes"}, True),
+        ({"kubelet": {"staticPodPath": "/pods"}}, 8, {"worker", "scheduler"}, True),
+        ({"kubelet": {"nodes": {"node-2": {"staticPodPath": "/pods"}}}}, 8, {"worker", "scheduler"}, True),
+        ({"place": "api-server=each", "runtime": "process"}, 8, {"worker", "scheduler"}, True),
         ({}, 3.8, {"worker", "scheduler"}, True),
         ({}, 3.2, {"worker"}, False),
         ({"nodes": 99}, 8, set(), False),
@@ -51,7 +55,7 @@ def test_workers_get_api_servers_on_request_or_in_a_large_simulated_cluster(fiel
     place = choose_cluster_placement(ClusterConfig(**fields), lambda: free_cores)
     config = ClusterConfig(**fields | {"place": place})
     assert (set(config.workers), has_worker_api_servers(config.place)) == (workers, has_servers)
-    assert not config.place.get("kubelets") or fields.get("place") == "all=other"
+    assert config.place.get("kubelets", "") == next(iter(workers & {"nodes", "other"}), "")
 
 
 def test_the_placement_reaches_the_workers_and_none_overrides_it():

@@ -107,10 +107,12 @@ def build_workers_supervisor(
         }
         args = [home, document(replace(config, runtime=components.nodes.runtime)), daemon_info]
         process = format_worker_node_name(home, name)
-        return build_component_spec(
-            lambda: NodeProcess(process, setup="orchestrator.daemon.worker:set_up", args=args, pass_fds=descriptors),
-            name,
-        )
+
+        def create_process() -> NodeProcess:
+            daemon_info["resumes"] = bool(components.nodes.simulation.booted)
+            return NodeProcess(process, setup="orchestrator.daemon.worker:set_up", args=args, pass_fds=descriptors)
+
+        return build_component_spec(create_process, name)
 
     return build_supervisor(one_for_one, *map(build_worker_spec, config.workers))
 
@@ -124,6 +126,10 @@ def build_placed_spec(components: ComponentFactory, part: str, name: str) -> Chi
     if not (process := components.config.place.get(part)):
         return build_component_spec(factory, name)
     node = format_worker_node_name(components.system.name, process)
+    if part == "kubelets" and components.nodes.runtime == "simulated":
+        from orchestrator.cluster.nodes.placed import PlacedKubelet
+
+        return build_component_spec(partial(PlacedKubelet, node, name, components.nodes.simulation), name)
     return build_component_spec(Placed, name, node, "orchestrator.daemon.worker:member", component)
 
 
@@ -156,10 +162,13 @@ def adopts_simulated_nodes(components: ComponentFactory) -> bool:
     return components.nodes.runtime == "simulated" and (not components.config.member or bool(components.config.store))
 
 
-def build_addon_specs(components: ComponentFactory) -> list[ChildSpec]:
-    """The actor that waits for CRDs: KWOK's Stage in a simulated cluster, those of Gateway API otherwise."""
+def build_addon_specs(components: ComponentFactory, *, has_kubelets: bool) -> list[ChildSpec]:
+    """The actor that waits for CRDs: KWOK's Stage in a simulated cluster, those of Gateway API otherwise.
+
+    Stages are played in the process of the kubelets, with which they share the pods and their addresses.
+    """
     factory: AddonFactory = components.build_gateway_specs
-    if adopts_simulated_nodes(components):
+    if adopts_simulated_nodes(components) and has_kubelets:
         client, recorder = components.client_for(ADMIN_IDENTITY), components.get_recorder("controllers")
         factory = partial(build_stage_controller_specs, client, components.informers, recorder, components.nodes)
     elif components.nodes.runtime == "simulated":

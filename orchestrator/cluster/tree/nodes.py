@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from functools import partial
 
-from actors import ChildSpec, Ref, Supervisor, System, one_for_one
+from actors import ChildSpec, Ref, Supervisor, System, one_for_one, unlimited
 from orchestrator.client.kinds import NODES
 from orchestrator.client.nodes.joining import MACHINE_ADDRESS_ANNOTATION, NETWORKS_ANNOTATION
 from orchestrator.cluster import membership
@@ -49,7 +49,8 @@ class NodeBranch:
 
     def build_supervisor(self, build_kubelet_spec: Callable[[str], ChildSpec]) -> Supervisor:
         self._specs = [build_kubelet_spec(name) for name in self.local]
-        return Supervisor(one_for_one, RESTARTS, self._specs)
+        # The end of a worker process ends all its kubelets at once, however many there are.
+        return Supervisor(one_for_one, unlimited if self._config.place.get("kubelets") else RESTARTS, self._specs)
 
     async def start_child(self, spec: ChildSpec) -> None:
         await self._system.spawn(spec, parent=self._system.ref("nodes"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import TYPE_CHECKING
 
 from orchestrator.apimachinery.encoded import decode_parts
@@ -17,6 +18,8 @@ class StageClaims:
     def __init__(self) -> None:
         self.pods: StageLifecycle | None = None
         """The Stages for pods; None: there are none."""
+        self.has_loaded = asyncio.Event()
+        """Set once ``pods`` reflects the stored Stages."""
         self.uids: set[str] = set()
         """The pods that follow Stages."""
         self.nodes: set[str] = set()

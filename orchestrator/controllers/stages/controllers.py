@@ -179,6 +179,7 @@ class PodStageController(StageController, kind=PODS):
 
     def on_stages_changed(self, lifecycle: StageLifecycle | None) -> None:
         self._claims.pods = lifecycle
+        self._claims.has_loaded.set()
         self._claims.uids &= {view.uid for view in self.cache(PODS).list()}
 
     async def on_no_stage_selected(self, key: str, view: View) -> Outcome:

@@ -403,7 +403,7 @@ class FaultyCluster(ClusterRuntime):
             case PowerOff(node=name):
                 self.off.add(name)
                 self.links.break_node_streams(build_node_identity(name).user)
-                self.node_factory.simulation.runtimes[name].power_off()
+                self.node_factory.simulation.power_off(name)
                 self.system.kill(f"nodes/{name}")
             case PowerOn(node=name):
                 return self._power_on(name)

@@ -36,6 +36,10 @@ class SimulatedNodeFactory:
         """Tracks which simulated pods and nodes are controlled by KWOK Stages."""
         self.runtimes: dict[str, SimulatedRuntime] = {}
         """The runtime of each node, by the node's name."""
+        self.booted: set[str] = set()
+        """The nodes whose kubelet has started in a worker process since they last got power."""
+        self.assigned_ranges: dict[str, ipaddress.IPv4Network] = {}
+        """In a worker process, the ranges that the daemon's process has given to the nodes."""
         self.latency_seconds = 0.0
         """The longest time that an operation of a runtime takes. Set it before nodes are created."""
         self._clock = clock
@@ -50,6 +54,7 @@ class SimulatedNodeFactory:
         runtime, prober = self._create_runtime(clock)
         self.runtimes[config.name] = runtime
         if runtime.range is not None:
+            runtime.range = self.assigned_ranges.get(config.name, runtime.range)
             first, last = (self.world.ipv6_of(str(runtime.range[index])) for index in (0, -1))
             [ipv6_range] = ipaddress.summarize_address_range(ipaddress.IPv6Address(first), ipaddress.IPv6Address(last))
             config = msgspec.structs.replace(config, pod_cidr=f"{runtime.range},{ipv6_range}")
@@ -90,10 +95,16 @@ class SimulatedNodeFactory:
             for runtime in self.runtimes.values():
                 runtime.match_rules()
 
+    def power_off(self, name: str) -> None:
+        self.booted.discard(name)
+        self.runtimes[name].power_off()
+
     def forget_node(self, name: str) -> None:
         """Drop a node with its containers."""
         self.runtimes.pop(name).discard_node()
         del self._node_clocks[name]
+        self.booted.discard(name)
+        self.assigned_ranges.pop(name, None)
 
     def list_clock_skews(self) -> dict[str, float]:
         return {name: clock.skew_seconds for name, clock in self._node_clocks.items() if clock.skew_seconds}
