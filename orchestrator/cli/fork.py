@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+import gc
 import os
 import sys
 import tempfile
@@ -26,6 +27,7 @@ from orchestrator.daemon.progress import format_duration
 
 if TYPE_CHECKING:
     from orchestrator.embedding.cluster import Cluster
+    from orchestrator.embedding.forks.dump import Dump
 
 Object = dict[str, Any]
 REQUIRED_RESOURCES = (
@@ -54,6 +56,14 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace) -> int:
     if not options.after:
         raise CommandError("podium fork: expected a command, as in: podium fork -- kubectl drain node-1", code=2)
+    gc.disable()  # Nearly all objects that are created until the copy runs stay until the end.
+    try:
+        return _read_and_run(options)
+    finally:
+        gc.enable()
+
+
+def _read_and_run(options: argparse.Namespace) -> int:
     begin: float | None = None
     missing: list[str] = []
     namespace = options.namespace or ""
@@ -80,13 +90,14 @@ def _is_mirrored_slice(obj: Object) -> bool:
     return manager == "endpointslicemirroring-controller.k8s.io"
 
 
-def read_cluster_objects(session: CommandSession) -> tuple[list[Object], list[str]]:
+def read_cluster_objects(session: CommandSession) -> tuple[Dump, list[str]]:
     """Every object that the user may list in the whole cluster, and the names of the other resources.
 
     Raises ``CommandError`` if one of ``REQUIRED_RESOURCES`` is among the latter.
     """
-    objects: list[Object] = []
-    forbidden = []
+    from orchestrator.embedding.forks.dump import Dump
+
+    dump, forbidden = Dump(), []
     for resource in sorted(
         session.discovery.list_resources(), key=lambda resource: resource.plural_name == "endpoints"
     ):
@@ -94,10 +105,12 @@ def read_cluster_objects(session: CommandSession) -> tuple[list[Object], list[st
             continue
         if resource.group == "metrics.k8s.io":
             continue
-        if resource.plural_name == "endpoints" and not any(map(_is_mirrored_slice, objects)):
+        if resource.plural_name == "endpoints" and not any(map(_is_mirrored_slice, dump.objects)):
             continue  # Each read counts as a use of this deprecated API, and only hand-written Endpoints are needed.
+        type_fields = {"apiVersion": resource.api_version, "kind": resource.kind}
         try:
-            objects += session.list(resource, "")
+            for page in session.iter_pages(resource.build_path(""), {}):
+                dump.add_objects(type_fields | item for item in page.get("items") or ())
         except ApiError as error:
             if error.code not in (403, 404, 405):
                 raise
@@ -107,12 +120,12 @@ def read_cluster_objects(session: CommandSession) -> tuple[list[Object], list[st
         raise CommandError(f"podium fork copies the whole cluster, but you may not list all {', '.join(required)}")
     if forbidden:
         print(f"not copied, because you may not read them: {', '.join(forbidden)}", file=sys.stderr)
-    return objects, forbidden
+    return dump, forbidden
 
 
-def read_snapshot(path: Path) -> tuple[list[Object], float | None]:
+def read_snapshot(path: Path) -> tuple[Dump, float | None]:
     """The objects in a snapshot of the store, and the time when it was saved, if that is known."""
-    from orchestrator.embedding.forks.forking import decode_store_objects
+    from orchestrator.embedding.forks.dump import Dump
     from orchestrator.store.backup import read_snapshot_values
     from orchestrator.store.mvcc.snapshot import UnreadableSnapshot
     from orchestrator.store.snapshot_file import SnapshotDamaged
@@ -123,11 +136,11 @@ def read_snapshot(path: Path) -> tuple[list[Object], float | None]:
         raise CommandError(f"podium fork: {error}") from error
     except OSError as error:
         raise CommandError(f"podium fork: cannot read {path}: {error.strerror}") from error
-    return decode_store_objects(values), saved or None
+    return Dump.from_store(values), saved or None
 
 
 async def _run_on_fork(
-    dump: list[Object],
+    dump: Dump,
     command_line: list[str],
     within: float,
     begin: float | None,
@@ -141,6 +154,8 @@ async def _run_on_fork(
 
     start_time = None if begin is None else datetime.fromtimestamp(begin, UTC)
     async with Fork(dump, serve=True, begin=start_time) as cluster:
+        gc.freeze()
+        gc.enable()
         before = cluster.before
         for skipped in cluster.skipped:
             print(f"not copied: {skipped.what}: {skipped.reason}", file=sys.stderr)

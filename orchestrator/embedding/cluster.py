@@ -45,6 +45,7 @@ from orchestrator.store.archive.retention import ArchiveRetention
 
 if TYPE_CHECKING:
     from orchestrator.embedding.blocking import BlockingCluster
+    from orchestrator.embedding.forks.dump import Dump
     from orchestrator.embedding.forks.forking import PodsByWorkload
     from orchestrator.embedding.forks.recorded import Skipped
     from orchestrator.kubelet.runtime.behaviour import Rule
@@ -201,14 +202,14 @@ class Cluster(ClusterVerbs):
             yield copy
 
     async def _prepare_fork(self, at: int | str, *, serve: bool) -> Callable[[], Fork]:
-        from orchestrator.embedding.forks.forking import decode_store_objects
+        from orchestrator.embedding.forks.dump import Dump
 
         if not str(at).isdecimal():
             raise ValueError(f"at: expected a revision, such as a resourceVersion, found {at!r}")
         at = int(at)
         source = self.system.ref("server/recorder") if at and self.config.history else self._runtime.store
         with self._runtime.request_time_context():
-            dump = decode_store_objects((await PastStoreClient(source, at).range("")).values)
+            dump = Dump.from_store((await PastStoreClient(source, at).range("")).values)
         now = datetime.fromtimestamp(self.system.clock.time(), UTC)
         rules, options, record = self._runtime.rules, self._list_fork_options(), self._runtime.record
 
@@ -241,7 +242,7 @@ class Fork(Cluster):
     skipped: builtins.list[Skipped]
     """The objects that could not be copied into this cluster, each with the reason."""
 
-    def __init__(self, dump: Sequence[Object], rules: Sequence[Rule] = (), **options: Any) -> None:
+    def __init__(self, dump: Dump | Sequence[Object], rules: Sequence[Rule] = (), **options: Any) -> None:
         super().__init__(0, clock="virtual", **options)
         self._dump = dump
         self._inherited_rules = rules

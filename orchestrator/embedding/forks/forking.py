@@ -1,24 +1,17 @@
-"""Reads the objects of a cluster for a copy, and compares the copy before and after an experiment."""
+"""Compares the pods of a copy before and after an experiment."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import controller_of
-from orchestrator.apiserver.bootstrap.misplaced_objects import is_misplaced
-from orchestrator.client.kinds import PODS, REPLICASETS
-from orchestrator.embedding.forks.stored import OBJECT_PARTS, decode_value
+from orchestrator.client.kinds import REPLICASETS
+from orchestrator.embedding.forks.outlines import read_pod_outlines
 from orchestrator.embedding.unmet import is_ready
 from orchestrator.embedding.verbs import ClusterVerbs
-from orchestrator.store.protocol import Value
-
-
-def decode_store_objects(values: Iterable[Value]) -> list[Object]:
-    """The objects among the values of a store."""
-    return [decode_value(value) for value in values if len(value.parts) == OBJECT_PARTS and not is_misplaced(value)]
 
 
 def _object_key(obj: Object) -> str:
@@ -55,7 +48,7 @@ PodsByWorkload = dict[str, WorkloadPods]
 """The workloads, and pods without a workload, by ``kind namespace/name``."""
 
 
-def group_pods_by_workload(pods: Sequence[Object], deployments: dict[str, str]) -> PodsByWorkload:
+def group_pods_by_workload(pods: Iterable[Object], deployments: dict[str, str]) -> PodsByWorkload:
     """Groups pods by their workload. Pure.
 
     ``deployments`` names the Deployment of each ReplicaSet.
@@ -82,8 +75,8 @@ def group_pods_by_workload(pods: Sequence[Object], deployments: dict[str, str]) 
 
 
 async def read_workload_pods(cluster: ClusterVerbs) -> PodsByWorkload:
-    pods = (await cluster.client.list(PODS)).objects()
-    replica_sets = (await cluster.client.list(REPLICASETS)).objects()
+    pods = await read_pod_outlines(cluster)
+    replica_sets = ({"metadata": item.decode_metadata()} for item in (await cluster.client.list(REPLICASETS)).items)
     return group_pods_by_workload(pods, _map_replica_set_owners(replica_sets))
 
 

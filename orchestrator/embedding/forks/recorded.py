@@ -120,10 +120,11 @@ def _extract_machine_fields(node: Object) -> Object:
     spec, status = node.get("spec") or {}, node.get("status") or {}
     machine_spec = {name: value for name, value in spec.items() if name not in ("podCIDR", "podCIDRs", "taints")}
     taints = [taint for taint in spec.get("taints") or () if not taint["key"].startswith(CONTROLLER_TAINT_PREFIX)]
-    return {
-        "spec": machine_spec | ({"taints": taints} if taints else {}),
-        "status": {name: status[name] for name in NODE_STATUS if name in status},
-    }
+    machine_status = {name: status[name] for name in NODE_STATUS if name in status}
+    if addresses := status.get("addresses"):  # An apply refuses two of one type, as a dual-stack node has them.
+        types = [entry["type"] for entry in addresses]
+        machine_status["addresses"] = [addresses[types.index(name)] for name in dict.fromkeys(types)]
+    return {"spec": machine_spec | ({"taints": taints} if taints else {}), "status": machine_status}
 
 
 def _strip_job_selector(spec: Object) -> Object:

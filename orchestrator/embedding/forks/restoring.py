@@ -1,26 +1,29 @@
 """Restores all objects of a dump, with every pod on the node where it was.
 
-``recorded.restore`` lets the scheduler place all pods anew. Here objects are created without owners, and dependents
-come first: pods, then ReplicaSets and the other workloads that adopt the pods, then Deployments. At the end each object
-gets its owners back, and whatever the copy lacks is listed.
+``recorded.restore`` lets the scheduler place all pods anew. Here pods, Jobs, ReplicaSets and Deployments are stored
+with their uids, while their controllers wait. Other objects are created without owners, and workloads after the pods
+that they adopt. At the end each object gets its owners back, and whatever the copy lacks is listed.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Container, Iterable, Sequence
-from copy import deepcopy
+from collections.abc import AsyncIterator, Container, Iterable, Sequence
+from contextlib import asynccontextmanager
+from functools import cache
 
 from orchestrator.api.rules import find_rules
 from orchestrator.api.volumes import BIND_COMPLETED, BOUND_BY_CONTROLLER
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import Object, decode_part, encode_part
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import controller_of
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.client.kinds import CONTROLLERREVISIONS, PODS
 from orchestrator.embedding.evidence import explain_state
 from orchestrator.embedding.forks import stored
+from orchestrator.embedding.forks.containers import can_resume, reset_status, translate_status
 from orchestrator.embedding.forks.devices import restore_allocations
+from orchestrator.embedding.forks.dump import Dump, decode_value
 from orchestrator.embedding.forks.inventory import (
     get_builtin_kind,
     identify_object,
@@ -38,14 +41,16 @@ from orchestrator.embedding.forks.recorded import (
 from orchestrator.embedding.unmet import is_ready
 from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 
+KEPT_KINDS = ("Deployment", "ReplicaSet")
+"""An object of these kinds is stored with its uid and its status. Only one that has no uid is created."""
 REVISED_KINDS = ("StatefulSet", "DaemonSet")
 """Workloads whose pods carry a hash of the template, which differs between implementations of Kubernetes."""
 ADOPTING_KINDS = ("ResourceSlice", "ReplicaSet", "ReplicationController", *REVISED_KINDS)
 """Kinds that are created right after the pods."""
 LATE_KINDS = ("Deployment", "CronJob", "HorizontalPodAutoscaler", "PodDisruptionBudget")
 """Kinds that are created once the pods are ready, because their controllers act on the readiness or on the time."""
-RECORD_KINDS = ("ControllerRevision", "Event", "Lease")
-"""Kinds that are stored as they are, unless the copy has made an object of the same name."""
+RECORD_KINDS = ("ControllerRevision", "Lease")
+"""Kinds that are stored as they are, like Events, unless the copy has made an object of the same name."""
 ADMISSION_KINDS = ("LimitRange", "ResourceQuota", "MutatingAdmissionPolicyBinding", "ValidatingAdmissionPolicyBinding")
 """Kinds that are created after the pods, because a pod may be older than the rule that would change or refuse it."""
 ORDERED_KINDS = ("Node", "Job", "Pod", *ADMISSION_KINDS, *ADOPTING_KINDS, *LATE_KINDS, *RECORD_KINDS)
@@ -61,54 +66,102 @@ WorkloadId = tuple[str, str, str]
 """A kind, a namespace and a name."""
 
 
-async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> list[Skipped]:
+async def restore_in_place(cluster: ClusterVerbs, source: Dump | Iterable[Object]) -> list[Skipped]:
     """Restore the objects of a dump. Returns what was left out, and why."""
-    everything = list(dump)
-    objects, storage = select_copied_objects(everything), StoreClient(get_runtime(cluster).store)
+    runtime, dump = get_runtime(cluster), source if isinstance(source, Dump) else Dump(source)
     by_kind: dict[str, list[Object]] = defaultdict(list)
-    for obj in objects:
+    for obj in dump.objects:
         by_kind[get_builtin_kind(obj)].append(obj)
-
-    def select(*kinds: str) -> list[Object]:
-        return [obj for kind in kinds for obj in by_kind[kind]]
-
-    unordered = select(*(kind for kind in by_kind if kind not in ORDERED_KINDS))
-    with get_runtime(cluster).let_time_pass():
-        defaults = {key: _build_manifest(obj) for key, (_, obj) in (await stored.read_objects(storage)).items()}
-    changed = [obj for obj in unordered if defaults.get(identify_object(obj)) != _build_manifest(obj)]
-    skipped = await _create_objects(cluster, changed)
-    hashes = await _find_template_hashes(cluster, select(*REVISED_KINDS))
-    skipped += await _create_objects(cluster, select("Node"))
-    await cluster.settle()
-    jobs = [stored.replace_owners(job, {}) for job in select("Job")]
-    job_uids = {job["metadata"]["uid"]: job["metadata"]["uid"] for job in jobs}
-    with get_runtime(cluster).let_time_pass():
-        # A Job keeps its uid and its progress. The Job controller must ignore the Job until the pods exist.
-        await stored.put_objects(storage, ({**job, "spec": job["spec"] | {"managedBy": "podium/fork"}} for job in jobs))
-        pods = [_relabel_pod(stored.replace_owners(pod, job_uids), pod, hashes) for pod in select("Pod")]
-        await stored.put_objects(storage, filter(has_ended, pods))
-    skipped += await _create_pods(cluster, [pod for pod in pods if not has_ended(pod)])
-    claims = (obj for obj in everything if get_builtin_kind(obj) == "ResourceClaim")
-    skipped += await restore_allocations(cluster, claims)
-    if rules := select(*ADMISSION_KINDS):
-        skipped += await _create_objects(cluster, rules)
-        await cluster.settle()
-    skipped += await _create_objects(cluster, select(*ADOPTING_KINDS))
-    skipped += await _wait_for_original_readiness(cluster, pods)
-    with get_runtime(cluster).let_time_pass():
-        await stored.put_objects(storage, jobs, replace=True)
-    skipped += await _create_objects(cluster, select(*LATE_KINDS))
-    current_revisions = _list_current_revisions(select("ControllerRevision"))
+    objects = select_copied_objects(dump.objects)
+    skipped = await _create_in_order(cluster, objects, by_kind["ResourceClaim"])
+    current_revisions = _list_current_revisions(by_kind["ControllerRevision"])
     objects = [obj for obj in objects if id(obj) not in current_revisions]
-    with get_runtime(cluster).let_time_pass():
-        uids = await stored.map_uids(storage, everything)
-        records = (_link_record(obj, uids) for obj in objects if get_builtin_kind(obj) in RECORD_KINDS)
+    storage = StoreClient(runtime.store)
+    with runtime.let_time_pass():
+        uids = await stored.map_uids(storage, dump.objects)
+        records = (stored.replace_owners(obj, uids) for obj in objects if get_builtin_kind(obj) in RECORD_KINDS)
         await stored.put_objects(storage, records)
         skipped += await stored.amend_copies(storage, objects, uids)
         await cluster.settle()
         missing = list_missing_objects(objects, await stored.read_objects(storage))
+        await stored.put_events(storage, dump.events, uids)  # Last, so that no earlier step has to read them.
     refused = {entry.what for entry in skipped}
-    return [*skipped, *(entry for entry in missing if entry.what not in refused), *_list_rollouts(select("Pod"))]
+    return [*skipped, *(entry for entry in missing if entry.what not in refused), *_list_rollouts(by_kind["Pod"])]
+
+
+async def _create_in_order(cluster: ClusterVerbs, objects: list[Object], claims: list[Object]) -> list[Skipped]:
+    """Create all objects but the records. ``claims`` are the ResourceClaims of the original."""
+    runtime, storage = get_runtime(cluster), StoreClient(get_runtime(cluster).store)
+    by_kind: dict[str, list[Object]] = defaultdict(list)
+    kept: list[Object] = []
+    for obj in objects:
+        kind = get_builtin_kind(obj)
+        (kept if kind in KEPT_KINDS and obj["metadata"].get("uid") else by_kind[kind]).append(obj)
+
+    def select(*kinds: str) -> list[Object]:
+        return [obj for kind in kinds for obj in by_kind[kind]]
+
+    skipped = await _create_changed_objects(cluster, select(*(kind for kind in by_kind if kind not in ORDERED_KINDS)))
+    hashes = await _find_template_hashes(cluster, select(*REVISED_KINDS))
+    skipped += await _create_objects(cluster, select("Node"))
+    await cluster.settle()
+    jobs = [stored.replace_owners(job, {}) for job in select("Job")]
+    uids = {obj["metadata"]["uid"]: obj["metadata"]["uid"] for obj in (*jobs, *kept)}
+    pods = [_relabel_pod(stored.replace_owners(pod, uids), pod, hashes) for pod in select("Pod")]
+    await _create_namespaces(cluster, [*kept, *pods])
+    async with _pause_controller(cluster, "deployment"):
+        async with _pause_controller(cluster, "replicaset"):
+            with runtime.let_time_pass():
+                await stored.put_objects(storage, (_prepare_kept_object(obj, uids) for obj in kept))
+                # A Job keeps its uid and its progress. The Job controller must ignore the Job until the pods exist.
+                held_jobs = ({**job, "spec": job["spec"] | {"managedBy": "podium/fork"}} for job in jobs)
+                await stored.put_objects(storage, held_jobs)
+                starting = await _store_pods(cluster, [pod for pod in pods if _is_admitted(pod)])
+            new_pods = [pod for pod in pods if not _is_admitted(pod)]
+            skipped += await _create_pods(cluster, new_pods)
+            skipped += await restore_allocations(cluster, claims)
+            skipped += await _create_objects(cluster, select(*ADMISSION_KINDS))
+            await cluster.settle()
+        skipped += await _create_objects(cluster, select(*ADOPTING_KINDS))
+        skipped += await _wait_for_original_readiness(cluster, [*starting, *new_pods])
+    with runtime.let_time_pass():
+        await stored.put_objects(storage, jobs, replace=True)
+    return skipped + await _create_objects(cluster, select(*LATE_KINDS))
+
+
+@asynccontextmanager
+async def _pause_controller(cluster: ClusterVerbs, name: str) -> AsyncIterator[None]:
+    """After an exception the controller stays stopped, because the copy is then discarded."""
+    runtime = get_runtime(cluster)
+    with runtime.let_time_pass():
+        await runtime.stop_controller(name)
+    yield
+    with runtime.let_time_pass():
+        await runtime.start_controller(name)
+
+
+def _prepare_kept_object(obj: Object, uids: dict[str, str]) -> Object:
+    """Its deletion and its other owners follow when all objects exist."""
+    copy = _add_defaults(stored.replace_owners(obj, uids))
+    for field in ("deletionTimestamp", "deletionGracePeriodSeconds"):
+        copy["metadata"].pop(field, None)
+    return copy
+
+
+def _add_defaults(obj: Object) -> Object:
+    """The dump of an older cluster may lack a default."""
+    copy = obj | {"metadata": dict(obj["metadata"]), "spec": decode_part(encode_part(obj["spec"]))}
+    find_rules(identify_object(obj).group, obj["kind"]).default(copy)
+    return copy
+
+
+async def _create_changed_objects(cluster: ClusterVerbs, objects: Sequence[Object]) -> list[Skipped]:
+    """Create the objects, except those that every new cluster has in the same form."""
+    with get_runtime(cluster).let_time_pass():
+        copies = await stored.read_objects(StoreClient(get_runtime(cluster).store))
+    defaults = {key: _build_manifest(decode_value(copy.value)) for key, copy in copies.items()}
+    changed = [obj for obj in objects if defaults.get(identify_object(obj)) != _build_manifest(obj)]
+    return await _create_objects(cluster, changed)
 
 
 def has_ended(pod: Object) -> bool:
@@ -184,31 +237,56 @@ def _relabel_pod(pod: Object, original: Object, hashes: dict[WorkloadId, str]) -
     return {**pod, "metadata": pod["metadata"] | {"labels": labels}}
 
 
-async def _create_pods(cluster: ClusterVerbs, pods: Sequence[Object]) -> list[Skipped]:
-    """A pod with a uid has been admitted once. It is stored as it is, because today's rules may refuse or change it."""
-    # Pending pods come last, or the scheduler would give them the room of the others.
-    pods = sorted(pods, key=lambda pod: not pod["spec"].get("nodeName"))
-    admitted = [_reset_pod(pod) for pod in pods if pod["metadata"].get("uid")]
+async def _create_namespaces(cluster: ClusterVerbs, objects: Sequence[Object]) -> None:
     existing = {namespace.metadata.name for namespace in await cluster.list("namespaces")}
-    for name in sorted({pod["metadata"]["namespace"] for pod in pods} - existing):
+    for name in sorted({obj["metadata"]["namespace"] for obj in objects} - existing):
         await cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
-    with get_runtime(cluster).let_time_pass():
-        await stored.put_objects(StoreClient(get_runtime(cluster).store), admitted)
+
+
+def _is_admitted(pod: Object) -> bool:
+    """Such a pod is stored as it is, because today's rules may refuse or change it."""
+    return bool(pod["metadata"].get("uid")) or has_ended(pod)
+
+
+def _is_unbound(pod: Object) -> bool:
+    """Unbound pods come last, or the scheduler would give them the room of the others."""
+    return not pod["spec"].get("nodeName")
+
+
+async def _store_pods(cluster: ClusterVerbs, pods: Sequence[Object]) -> list[Object]:
+    """Store the pods, whose containers resume if they can. Returns the pods that start anew."""
+    runtime, starting = get_runtime(cluster), []
+    world, network = runtime.node_factory.simulation.world, runtime.components.network_builder
+
+    @cache
+    def list_addresses(node: str) -> list[str]:
+        return list(filter(None, (network.get_node_address(node), network.get_node_ipv6(node))))
+
+    def prepare_pod(pod: Object) -> Object:
+        meta = pod["metadata"]
+        resumes = "uid" in meta and "deletionTimestamp" not in meta and can_resume(pod, world.behaviours)
+        if resumes:
+            world.inherit_pod(meta["uid"], "" if has_ended(pod) else pod["status"].get("podIP", ""))
+        if has_ended(pod):
+            return pod
+        if resumes:
+            return translate_status(_add_defaults(pod), list_addresses(pod["spec"]["nodeName"]))
+        starting.append(pod)
+        return reset_status(_add_defaults(pod))
+
+    await stored.put_objects(StoreClient(runtime.store), map(prepare_pod, sorted(pods, key=_is_unbound)))
+    return starting
+
+
+async def _create_pods(cluster: ClusterVerbs, pods: Sequence[Object]) -> list[Skipped]:
     skipped = []
-    for pod in (pod for pod in pods if not pod["metadata"].get("uid")):
+    for pod in sorted(pods, key=_is_unbound):
         manifest = strip_generated_fields(pod) | {"spec": _remove_token_volume(pod["spec"])}
         try:
             await cluster.client.create(PODS, manifest, pod["metadata"]["namespace"])
         except StatusError as error:
             skipped.append(Skipped(format_title(pod), str(error)))
     return skipped
-
-
-def _reset_pod(pod: Object) -> Object:
-    """The pod with the status of a new pod, so that the kubelet of the copy starts its containers."""
-    rules, copy = find_rules("", "Pod"), deepcopy(pod)
-    rules.default(copy)  # The dump of an older cluster may lack a default.
-    return copy | {"status": rules.initial_status(copy)}
 
 
 def _remove_token_volume(spec: Object) -> Object:
@@ -230,6 +308,8 @@ async def _wait_for_original_readiness(cluster: ClusterVerbs, pods: Sequence[Obj
     """Wait for the pods that are ready in the original: probes and mounts take their time. Lists those that fail."""
     await cluster.settle()
     ready = {format_title(pod): pod for pod in pods if is_ready(pod)}
+    if not ready:
+        return []
     end = cluster.age() + START_SECONDS + max(map(sum_probe_delays, ready.values()), default=0)
     while True:
         copies = {format_title({**pod, "kind": "Pod"}): pod for pod in (await cluster.client.list(PODS)).objects()}
@@ -255,14 +335,6 @@ def _list_current_revisions(revisions: Iterable[Object]) -> set[int]:
     ordered = sorted(revisions, key=lambda revision: revision["revision"])
     newest = {_identify_controller(revision): id(revision) for revision in ordered}
     return {revision_id for workload_id, revision_id in newest.items() if workload_id is not None}
-
-
-def _link_record(record: Object, uids: dict[str, str]) -> Object:
-    """The record with references to the copies of its owners and, for an Event, of its subject."""
-    subject = record.get("involvedObject") or {}
-    if subject.get("uid") in uids:
-        record = {**record, "involvedObject": {**subject, "uid": uids[subject["uid"]]}}
-    return stored.replace_owners(record, uids)
 
 
 def _list_rollouts(pods: Iterable[Object]) -> list[Skipped]:

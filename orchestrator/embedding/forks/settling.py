@@ -9,10 +9,11 @@ from orchestrator.apimachinery.conditions import (
 )
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
-from orchestrator.client.kinds import DAEMONSETS, JOBS, NODES, PODS, REPLICASETS, STATEFULSETS
+from orchestrator.client.kinds import DAEMONSETS, JOBS, NODES, REPLICASETS, STATEFULSETS
 from orchestrator.controllers.jobs.backoff import compute_backoff
 from orchestrator.controllers.nodes.taints import NO_EXECUTE, OUT_OF_SERVICE, compute_toleration_seconds
 from orchestrator.controllers.nodes.zones import NORMAL_INTERVAL_SECONDS
+from orchestrator.embedding.forks.outlines import read_pod_outlines
 from orchestrator.embedding.forks.restoring import POLL_SECONDS, START_SECONDS, has_ended, sum_probe_delays
 from orchestrator.embedding.unmet import Evidence, Unmet, is_ready
 from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
@@ -60,7 +61,7 @@ async def find_pending_change(cluster: ClusterVerbs) -> str:
     lost = {name for name in nodes if runtime.is_node_unreachable(name)}
     # The node controller taints one lost node after the other.
     loss_seconds = NODE_LOSS_SECONDS + NORMAL_INTERVAL_SECONDS * (len(lost) - 1)
-    for pod in (await cluster.client.list(PODS)).objects():
+    for pod in await read_pod_outlines(cluster):
         meta, node_name = pod["metadata"], pod["spec"].get("nodeName")
         if not node_name:
             continue

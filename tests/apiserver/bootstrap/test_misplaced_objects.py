@@ -18,7 +18,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.cli.doctor.cluster import check_cluster
 from orchestrator.client.protocol import ApiRequest, Identity, Verb
-from orchestrator.embedding.forks.forking import decode_store_objects
+from orchestrator.embedding.forks.dump import Dump
 from orchestrator.store.protocol import Batch, Change, Get, Range, SetQuota
 from tests.apiserver.harness import request, start_api_server
 from tests.store.released_data import ARCHIVE, stable_fields
@@ -79,7 +79,7 @@ async def test_a_misplaced_binding_grants_nothing_while_it_is_stored(api):
 
 
 async def test_a_fork_leaves_misplaced_objects_out(api):
-    assert decode_store_objects((await api.store.ask(Get([KEY]))).values) == []
+    assert Dump.from_store((await api.store.ask(Get([KEY]))).values).objects == []
 
 
 async def test_misplaced_objects_are_removed_from_a_full_store(api, tmp_path):

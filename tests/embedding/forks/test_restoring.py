@@ -6,7 +6,7 @@ import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.embedding.cluster import Fork
-from orchestrator.embedding.forks.forking import decode_store_objects
+from orchestrator.embedding.forks.dump import decode_value, select_object_values
 from orchestrator.embedding.forks.inventory import identify_object
 from orchestrator.store.protocol import Range
 from tests.embedding.forks.objects import DEFINITION, build
@@ -81,7 +81,7 @@ async def fill_cluster(cluster):
 
 
 async def read_objects(cluster):
-    objects = decode_store_objects((await cluster._runtime.store.ask(Range(""))).values)
+    objects = map(decode_value, select_object_values((await cluster._runtime.store.ask(Range(""))).values))
     return {identify_object(obj): obj for obj in objects}
 
 
@@ -182,11 +182,14 @@ async def test_rules_that_are_newer_than_a_pod_neither_change_nor_refuse_its_cop
             assert copy.skipped == []
 
 
-async def test_a_pod_that_is_ready_only_in_the_original_is_listed():
+async def test_a_pod_that_starts_anew_and_is_ready_only_in_the_original_is_listed():
+    async def crash(stage):
+        return 1
+
     async with Cluster(clock="virtual") as cluster:
         await cluster.apply(build("Pod", "web", spec=build_pod_spec()))
         await cluster.wait("pod/web", "Ready")
-        cluster.behave(Rule(Behaviour(pull_error="gone"), image="app:1"))
+        cluster.behave(Rule(Behaviour(play=crash), image="app:1"))
         async with cluster.fork() as copy:
             assert [entry.what for entry in copy.skipped] == ["the readiness of Pod default/web"]
 

@@ -13,7 +13,7 @@ from actors import Actor
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.keys import split_key
 from orchestrator.client.protocol import Request, Target, Verb
-from orchestrator.embedding.forks.stored import OBJECT_PARTS, decode_value
+from orchestrator.embedding.forks.dump import OBJECT_PARTS, decode_value
 from orchestrator.embedding.injection.active_faults import READ_VERBS
 from orchestrator.embedding.injection.client_faults import ClientWrite
 from orchestrator.store.protocol import Changes, Event, WatchFrame
