@@ -141,7 +141,7 @@ class Http2Stream:
                 room = await self._wait_for_room(len(rest))
             chunk, rest = rest[:room], rest[room:]
             last = end and not rest
-            frames.send_data(self.number, chunk, end_stream=last)
+            frames.queue_data(self.number, chunk, end=last)
             self._sent_until = self.connection.sent_bytes = self.connection.sent_bytes + room
             self.connection.flush_soon(room)
             if last:
@@ -184,7 +184,7 @@ class Http2Stream:
     def send_headers(self, headers: Headers, *, end: bool = False) -> None:
         if self.error is not None:
             raise copy(self.error)
-        self.connection.frames.send_headers(self.number, headers, end_stream=end)
+        self.connection.frames.queue_headers(self.number, headers, end=end)
         self.connection.flush_soon(0)
         if end:
             self.mark_send_complete()
@@ -339,6 +339,11 @@ class Http2Connection(asyncio.Protocol):
 
     def handle_event(self, event: Event) -> None:
         match event:
+            case StreamEnded():
+                if (stream := self.streams.get(event.stream_id)) is not None:
+                    stream.body.end()
+                    if stream.sent:
+                        self.remove_stream(stream)
             case DataReceived():
                 self._receive_data(event)
             case WindowUpdated():
@@ -353,11 +358,6 @@ class Http2Connection(asyncio.Protocol):
             case TrailersReceived():
                 if (stream := self.streams.get(event.stream_id)) is not None:
                     stream.body.trailers = decode_headers(event.headers)
-            case StreamEnded():
-                if (stream := self.streams.get(event.stream_id)) is not None:
-                    stream.body.end()
-                    if stream.sent:
-                        self.remove_stream(stream)
             case StreamReset():
                 if (stream := self.streams.get(event.stream_id)) is not None:
                     stream.fail(int(event.error_code))

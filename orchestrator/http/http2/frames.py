@@ -1,10 +1,13 @@
 """The state machine of h2, with the changes that Podium needs.
 
 h2 ends the connection for almost every error. Here, the errors that RFC 9113 confines to a stream reset that stream.
+Frames with headers and data are written without h2's frame objects, which would take a tenth of a GET's time.
 """
 
 from __future__ import annotations
 
+import struct
+from collections.abc import Sequence
 from typing import Any
 
 from h2.config import H2Configuration
@@ -13,7 +16,7 @@ from h2.errors import ErrorCodes
 from h2.events import ConnectionTerminated, DataReceived, Event, StreamReset
 from h2.exceptions import ProtocolError
 from h2.frame_buffer import CONTINUATION_BACKLOG, FrameBuffer
-from h2.stream import StreamState
+from h2.stream import StreamInputs, StreamState
 from hyperframe.frame import DataFrame, Frame, GoAwayFrame, HeadersFrame, PriorityFrame, WindowUpdateFrame
 
 from orchestrator.http.http2.header_coding import LiteralEncoder, TupleDecoder
@@ -22,6 +25,11 @@ FULL_FRAME_BYTES = 16 * 1024
 WINDOW_UPDATE_START = b"\0\0\4\x08"
 WINDOW_UPDATE_BYTES = 13
 """The frame consists of its length and type, one byte of flags, the stream's number and the increment."""
+DATA, HEADERS, CONTINUATION = 0, 1, 9
+END_STREAM, END_HEADERS = 1, 4
+
+_pack_frame_header = struct.Struct(">IBI").pack
+"""Takes the length and the type as one number, the flags, and the stream's number."""
 
 
 class TolerantFrameBuffer(FrameBuffer):
@@ -84,6 +92,37 @@ class FrameMachine(H2Connection):
     def can_respond(self, number: int) -> bool:
         """Whether a stream is open, and no response has begun."""
         return self.is_open(number) and not self.streams[number].state_machine.headers_sent
+
+    def queue_headers(self, number: int, headers: Sequence[tuple[bytes, bytes]], *, end: bool) -> None:
+        """Like ``send_headers``, for headers whose first field is the status if they have one."""
+        if (stream := self.streams.get(number)) is None:  # Only h2 can open a stream.
+            self.send_headers(number, headers, end_stream=end)
+            return
+        is_interim = bool(headers) and headers[0][0] == b":status" and headers[0][1].startswith(b"1")
+        advance = stream.state_machine.process_input
+        advance(StreamInputs.SEND_INFORMATIONAL_HEADERS if is_interim else StreamInputs.SEND_HEADERS)
+        if end:
+            advance(StreamInputs.SEND_END_STREAM)
+        block, room = self.encoder.encode(headers), self.max_outbound_frame_size
+        frame_type, flags = HEADERS, END_STREAM if end else 0
+        while len(block) > room:
+            self._queue_frame(frame_type, flags, number, block[:room])
+            block, frame_type, flags = block[room:], CONTINUATION, 0
+        self._queue_frame(frame_type, flags | END_HEADERS, number, block)
+
+    def queue_data(self, number: int, data: bytes | memoryview, *, end: bool) -> None:
+        """Like ``send_data``, for data that fits into one frame and into both flow control windows."""
+        stream = self.streams[number]
+        stream.state_machine.process_input(StreamInputs.SEND_DATA)
+        if end:
+            stream.state_machine.process_input(StreamInputs.SEND_END_STREAM)
+        stream.outbound_flow_control_window -= len(data)
+        self.outbound_flow_control_window -= len(data)
+        self._queue_frame(DATA, END_STREAM if end else 0, number, data)
+
+    def _queue_frame(self, frame_type: int, flags: int, number: int, payload: bytes | memoryview) -> None:
+        self._data_to_send += _pack_frame_header(len(payload) << 8 | frame_type, flags, number)
+        self._data_to_send += payload
 
     def release(self) -> None:
         """Drop h2's table of bound methods, so that the buffers of a lost connection need no garbage collector."""

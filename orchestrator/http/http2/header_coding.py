@@ -75,6 +75,9 @@ class TupleDecoder(hpack.Decoder):
 
 
 def _read_integer(data: bytes, position: int, prefix_bits: int) -> tuple[int, int]:
+    mask = (1 << prefix_bits) - 1
+    if position < len(data) and (number := data[position] & mask) < mask:
+        return number, position + 1
     number, size = decode_integer(data[position : position + 6], prefix_bits)
     return number, position + size
 

@@ -7,7 +7,7 @@ import math
 from collections.abc import Callable
 from functools import partial
 from itertools import chain
-from typing import Any, ClassVar, cast
+from typing import Any, ClassVar
 
 from aiohttp import EMPTY_PAYLOAD, web
 from aiohttp.http_parser import RawRequestMessage
@@ -54,6 +54,8 @@ MAX_TASKS = 2 * MAX_STREAMS
 SLICE_BYTES = 4096
 FRAMES_PER_ITERATION = 256
 """After the slice of input that reaches this many frames, a connection waits for the event loop's next iteration."""
+RESPONSES_PER_WRITE = 16
+"""A client decodes this many responses of a burst while the server builds the next ones."""
 
 log = Log(name="orchestrator.http2")
 
@@ -84,6 +86,7 @@ class ServerConnection(Http2Connection):
         self._backlog = b""
         self._connections = connections
         self._tasks: set[asyncio.Task[None]] = set()
+        self._unflushed_responses = 0
         self._lingering = LingeringUploads()
         self._unsent_when_idle = math.inf
         self._drain_timer: asyncio.TimerHandle | None = None
@@ -173,7 +176,7 @@ class ServerConnection(Http2Connection):
         has_text &= self.frames.local_flow_control_window(stream.number) >= len(limit.message)
         headers = [(b":status", str(limit.http2).encode()), (b"content-type", b"text/plain")]
         stream.send_headers([*headers, (b"retry-after", b"1")] if limit.http2 == 429 else headers)
-        self.frames.send_data(stream.number, limit.message if has_text else b"", end_stream=True)
+        self.frames.queue_data(stream.number, limit.message if has_text else b"", end=True)
         self._discard_upload(stream)
         stream.fail(ErrorCodes.NO_ERROR)
         stream.close(ErrorCodes.NO_ERROR)
@@ -187,6 +190,10 @@ class ServerConnection(Http2Connection):
     def acknowledge_read(self, size: int) -> None:
         self._usage.unread_bytes -= size
         super().acknowledge_read(size)
+
+    def flush(self) -> None:
+        self._unflushed_responses = 0
+        super().flush()
 
     def close_if_drained(self) -> None:
         if not self._lingering:
@@ -298,6 +305,9 @@ class ServerConnection(Http2Connection):
             await response.write_eof()
             code, stream.on_fail = ErrorCodes.NO_ERROR, None
             self._discard_upload(stream)
+            self._unflushed_responses += 1
+            if self._unflushed_responses >= min(len(self._tasks), RESPONSES_PER_WRITE):
+                self.flush()
         except StreamClosed as closed:
             code = closed.code or code
         finally:
@@ -324,7 +334,8 @@ class ServerConnection(Http2Connection):
 
 
 def _build_request(exchange: StreamProtocolAdapter, message: RawRequestMessage, has_body: bool) -> web.BaseRequest:
-    # The casts are safe: these objects have the attributes that aiohttp uses of its own classes.
-    body, protocol = cast(Any, exchange.stream.body if has_body else EMPTY_PAYLOAD), cast(Any, exchange)
-    task = cast("asyncio.Task[None]", asyncio.current_task())
+    # These objects have the attributes that aiohttp uses of its own classes.
+    body: Any = exchange.stream.body if has_body else EMPTY_PAYLOAD
+    protocol: Any = exchange
+    task: Any = asyncio.current_task()
     return web.BaseRequest(message, body, protocol, Http2ResponseWriter(exchange), task, task.get_loop())
