@@ -29,14 +29,16 @@ def future_callback(future: asyncio.Future[T]) -> Callable[[T], None]:
     return set_result
 
 
-async def await_proposal_reply(future: asyncio.Future[ApplyResult | ProposalFailure]) -> Any:
-    """The reply to a proposal. Raises ``Refused``."""
-    result = await future
+def resolve_proposal(reply: asyncio.Future[Any], result: ApplyResult | ProposalFailure) -> None:
+    """Complete ``reply`` with the reply to a proposal or with ``Refused``, unless the caller has gone."""
+    if reply.done():
+        return
     if isinstance(result, ProposalFailure):
-        raise Refused(result.value, FAILURE_MESSAGES[result])
-    if isinstance(result.reply, CommandDenied):
-        raise Refused(result.reply.code, result.reply.message)
-    return result.reply
+        reply.set_exception(Refused(result.value, FAILURE_MESSAGES[result]))
+    elif isinstance(result.reply, CommandDenied):
+        reply.set_exception(Refused(result.reply.code, result.reply.message))
+    else:
+        reply.set_result(result.reply)
 
 
 async def await_keep_alive_reply(lease_id: int, future: asyncio.Future[int | None]) -> LeaseReply:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from functools import partial
 from typing import Any, assert_never
 
 import msgspec
@@ -86,7 +87,7 @@ from orchestrator.store.replication.membership import list_members
 from orchestrator.store.replication.reconfiguring import MembershipChanger
 from orchestrator.store.replication.replica import SINGLE_MEMBER, Replica
 from orchestrator.store.replication.wire import MemberMessage, decode_wire, encode_wire
-from orchestrator.store.replies import await_keep_alive_reply, await_proposal_reply, future_callback
+from orchestrator.store.replies import await_keep_alive_reply, future_callback, resolve_proposal
 from orchestrator.store.snapshot_file import frame_chunks, write_snapshot_file
 from orchestrator.store.watch_stamps import WatchStamps
 
@@ -322,15 +323,15 @@ class Store(Actor):
             raise Refused("full", "the disk is full: free some space; objects can still be read")
         if isinstance(proposal, Batch):
             proposal = Batch(intern_changes(proposal.changes), proposal.request_id)
-        future: asyncio.Future[ApplyResult | ProposalFailure] = asyncio.get_running_loop().create_future()
+        reply: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
         command = to_command(proposal, self._now_milliseconds())
         if self._disk and isinstance(proposal, Batch) and all(map(self._disk.is_heartbeat, proposal.changes)):
             self._deferring_log.allow_deferral(command)
         if self._state_machine.quota_bytes:
             self._propose_compaction_step()
-        self._member.propose(command, future_callback(future))
+        self._member.propose(command, partial(resolve_proposal, reply))
         self._wake.set()
-        return self.context.later(await_proposal_reply(future))
+        return self.context.later(reply)
 
     async def _run_commit_loop(self) -> None:
         """The group commit: proposals that arrive during one append go into the next."""
