@@ -38,8 +38,8 @@ from orchestrator.store.protocol import (
 STORE_SECONDS = 30.0
 """How long the store may take to answer; then the request fails with a timeout."""
 
-RANGE_SLICE_BYTES = 4 * 1024 * 1024
-"""The size of one reply of the store to a range. Copying that much holds the event loop for a few milliseconds."""
+RANGE_SLICE_BYTES = 1024 * 1024
+"""The size of one reply of the store to a range. The next reply reuses the memory of its message."""
 
 NO_LEASE = "lease"
 """The error code for a lease that has expired or was revoked."""
@@ -203,6 +203,13 @@ class StoreClient:
             raise errors.timeout("request did not complete within the allotted timeout") from timeout
         except (Down, MailboxFull) as error:
             raise errors.service_unavailable(f"the store does not answer: {error}") from error
+
+
+class MetadataStoreClient(StoreClient):
+    """A ``StoreClient`` whose ranges have only the metadata of each object."""
+
+    async def _read_range(self, request: Range) -> RangeReply:
+        return await super()._read_range(replace(request, first_part_only=True))
 
 
 def translate_store_error(refused: Refused) -> errors.StatusError:

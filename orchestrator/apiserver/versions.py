@@ -229,7 +229,7 @@ def stored_resource(schema: ResourceCatalog, resource: Resource) -> Resource:
 
 def convert_stored_object(conversion: VersionConversion | None, encoded: EncodedObject) -> EncodedObject:
     """A stored object in the version that ``conversion`` converts to."""
-    if conversion is None:
+    if conversion is None or not encoded.rest:  # A list of metadata has read nothing that could be converted.
         return encoded
     if conversion.uses_metadata:
         return encode(conversion.from_stored(encoded.decode()), encoded.revision)

@@ -74,6 +74,8 @@ class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     """The ``stamp`` of an earlier list: if it is unchanged, the response omits the items. Not in the Kubernetes API."""
     max_bytes: int = 0
     """A list whose objects are larger fails with 413 before all of them are read. Not in the Kubernetes API."""
+    metadata_only: bool = False
+    """The items of a list may lack everything but their metadata. Not in the Kubernetes API."""
 
 
 class Identity(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -211,6 +211,8 @@ class Range(Ask[RangeReply], wire_name="orchestrator.store.protocol.Range"):
     """If False, ``RangeReply.count`` may be 0. At an old revision, that saves a pass over all later changes."""
     max_bytes: int = 0
     """The page also ends, with ``RangeReply.more``, once its values have this size (``take_page``); 0: never."""
+    first_part_only: bool = False
+    """Whether the store may leave the other parts of each value empty. They still count towards ``max_bytes``."""
 
 
 VALUE_OVERHEAD_BYTES = 512

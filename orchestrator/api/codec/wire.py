@@ -26,7 +26,7 @@ def encode_field_header(number: int, size: int) -> bytes:
 
 def encode_repeated_field(number: int, messages: Iterable[bytes]) -> bytes:
     tag = encode_varint(number << 3 | DELIMITED)
-    return b"".join([tag + encode_varint(len(message)) + message for message in messages])
+    return b"".join([piece for message in messages for piece in (tag, encode_varint(len(message)), message)])
 
 
 def encode_varint(value: int) -> bytes:

@@ -14,18 +14,27 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.conversion.converter import WebhookConverter
-from orchestrator.apiserver.storage import StoreClient
+from orchestrator.apiserver.storage import MetadataStoreClient, StoreClient
+from orchestrator.apiserver.versions import get_conversion
 from orchestrator.client.protocol import Verb
 from orchestrator.store.protocol import GetReply, RangeReply, Value
 
 
 def storage_for_reading(storage: StoreClient, converter: WebhookConverter, call: Call) -> StoreClient:
-    """What the read ``call`` uses: the store itself, unless a webhook converts its objects."""
+    """What the read ``call`` uses: the store itself, unless a webhook converts its objects or metadata suffices."""
     resource = call.resource
     if isinstance(resource, CustomResource) and resource.webhook is not None:
         uses_cache = call.verb in (Verb.LIST, Verb.WATCH) or bool(call.options.resource_version)  # as kube-apiserver
         return ConvertingStoreClient(storage, converter, resource, uses_cache=uses_cache)
-    return storage
+    return MetadataStoreClient(storage.store) if _needs_only_metadata(call) else storage
+
+
+def _needs_only_metadata(call: Call) -> bool:
+    """Field selectors need whole objects, and so do the history and conversions that can change the metadata."""
+    if not call.options.metadata_only or call.options.field_selector or call.options.at:
+        return False
+    conversion = get_conversion(call.resource)
+    return conversion is None or not conversion.uses_metadata
 
 
 class ConvertingStoreClient(StoreClient):

@@ -40,8 +40,9 @@ async def add_default_headers(call_next: Handler, exchange: Exchange) -> web.Str
     """Add ``Cache-Control`` and ``Audit-Id``, unless the handler has already sent the headers."""
     response = await call_next(exchange)
     if not response.prepared:
-        response.headers.setdefault("Cache-Control", CACHE_CONTROL)
-        response.headers["Audit-Id"] = exchange.audit_id
+        headers = response.headers
+        headers.setdefault("Cache-Control", CACHE_CONTROL)
+        headers["Audit-Id"] = exchange.audit_id
     return response
 
 

@@ -154,9 +154,9 @@ def _find_verb(method: str, request: web.BaseRequest, path: ResourcePath) -> str
     if path.target.subresource in CONNECT_SUBRESOURCES:
         return "CONNECT"
     if method == "GET":
-        if derive_verb(request, path) == "watch":
-            return "WATCH"
-        return "GET" if path.target.name else "LIST"
+        if path.target.name and not path.watch:
+            return "GET"
+        return "WATCH" if derive_verb(request, path) == "watch" else "LIST"
     if method == "PATCH" and request.headers.get("Content-Type", "").startswith("application/apply-patch"):
         return "APPLY"
     return method

@@ -87,7 +87,7 @@ from orchestrator.apiserver.http.nonresource import (
 )
 from orchestrator.apiserver.http.paths import ResourcePath
 from orchestrator.apiserver.http.pending_writes import ORDERED_VERBS, PendingWrites
-from orchestrator.apiserver.http.query import default_manager, parse_boolean, parse_query_options
+from orchestrator.apiserver.http.query import WRITES, default_manager, parse_boolean, parse_query_options
 from orchestrator.apiserver.http.request_counts import CountRequests, RequestCount, RequestCounter
 from orchestrator.apiserver.http.request_metrics import RequestMetrics
 from orchestrator.apiserver.http.resolution import authorize_request, resolve_verb
@@ -104,13 +104,13 @@ from orchestrator.apiserver.http.routing import (
     ServerState,
 )
 from orchestrator.apiserver.http.session_requests import SessionRequests
-from orchestrator.apiserver.http.verbs import body_kind
+from orchestrator.apiserver.http.verbs import VERBS, body_kind
 from orchestrator.apiserver.http.warming.warmer import CacheWarmer
 from orchestrator.apiserver.http.watch_stream import stream_watch
 from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
 from orchestrator.apiserver.http.websocket_streams import is_websocket
 from orchestrator.apiserver.offloading import Offloader, is_simulated
-from orchestrator.apiserver.reads.item_slices import ItemCollector
+from orchestrator.apiserver.reads.item_slices import LIST_VERBS, ItemCollector
 from orchestrator.apiserver.reads.local import LocalReader
 from orchestrator.apiserver.reads.watch import starts_with_current_state
 from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
@@ -345,7 +345,7 @@ class HttpServer(Actor):
             aggregated = await forward_if_aggregated(exchange) if moment is None else None
             return await self._refuse_unknown_resource(exchange, path) if aggregated is None else aggregated
         try:
-            verb = Verb(resolve_verb(exchange, path, resource))
+            verb = VERBS[resolve_verb(exchange, path, resource)]
             if moment is not None:
                 require_historical_read(verb, path.target.group, path.target.subresource)
             view = self._negotiate_format(exchange.request)
@@ -384,27 +384,29 @@ class HttpServer(Actor):
             api_request, ignored_options = drop_ignored_options(api_request)
             if not api_request.body and parse_boolean(request.query.get(UNSAFE_OPTION, "false")):
                 api_request = msgspec.structs.replace(api_request, body=encode_part({UNSAFE_OPTION: True}))
-        if verb is Verb.LIST or (verb is Verb.WATCH and starts_with_current_state(api_request.options)):
+        is_list, is_watch = verb is Verb.LIST, verb is Verb.WATCH
+        if is_list or (is_watch and starts_with_current_state(api_request.options)):
             exchange.list_claim = ListClaim(who)
-        elif verb is Verb.WATCH:
+        elif is_watch:
             exchange.turn = await self._slow_readers.take_turn(who.user, BUILD_TURN_SECONDS)
         past = None if moment is None else await find_revision(exchange, moment)
         if past is not None:
-            api_request = with_past_revision(api_request, past.revision)
-        seconds = 0.0 if verb is Verb.WATCH else parse_timeout(request.query.get("timeout", ""))
+            api_request = with_options(api_request, at=past.revision)
+        seconds = 0.0 if is_watch else parse_timeout(request.query.get("timeout", ""))
         audit_state, entry = CURRENT.get(), None
-        if verb in (Verb.LIST, Verb.WATCH):
+        if is_list or is_watch:
             form = select_form(resource, view.media, view.minor)
-            if verb is Verb.WATCH and is_websocket(request.headers):
+            if is_watch and is_websocket(request.headers):
                 form = select_json_form(resource, view.media)
-            # The list cache is bypassed when auditing, because the audit log may record the items.
+            # The audit log may record the items, so they are neither omitted nor cut to their metadata then.
             if audit_state is None and past is None and view.media.as_kind != "Table" and view.shard is None:
                 entry = self._lists.get_entry(api_request, form)
-                api_request = entry.make_conditional(api_request)
+                unless = None if entry.cached is None else entry.cached.stamp
+                api_request = with_options(api_request, unless=unless, metadata_only=form.is_partial)
         message = (
             ApiRequest(who, api_request) if audit_state is None else audit_state.build_api_request(who, api_request)
         )
-        if verb == Verb.WATCH:
+        if is_watch:
             encoder = WatchEventEncoder(
                 resource, view, form, self._cache, self.context.clock.time, self._offloader, entry
             )
@@ -415,10 +417,13 @@ class HttpServer(Actor):
                 exchange, message, encoder, self._slow_readers, self._items, audit_id, sink, note_list
             )
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
-        ask = partial(self._items.fetch_response, lambda call: self.call_api_server(request, call, seconds))
-        response = await self._state.list_memory.fetch_list(exchange.list_claim, ask, message, entry)
+        if verb in LIST_VERBS:
+            ask = partial(self._items.fetch_response, lambda call: self.call_api_server(request, call, seconds))
+            response = await self._state.list_memory.fetch_list(exchange.list_claim, ask, message, entry)
+        else:
+            response = await self.call_api_server(request, message, seconds)
         exchange.changed_nothing = response.changed_nothing
-        if verb is Verb.LIST:
+        if is_list:
             self._note_list(resource, form, response)
         elif response.code == 201 and self._warmer is not None:
             self._warmer.note_creations(1)
@@ -485,7 +490,7 @@ class HttpServer(Actor):
         if kind is PatchType.STRATEGIC and isinstance(resource, CustomResource):
             raise errors.unsupported_media_type(CUSTOM_PATCH_TYPES)
         options = parse_query_options(request.query, verb, kind)
-        if not options.field_manager and verb in (Verb.CREATE, Verb.UPDATE, Verb.PATCH) and kind is not PatchType.APPLY:
+        if verb in WRITES and not options.field_manager and kind is not PatchType.APPLY:
             options = with_field_manager(options, default_manager(request.headers.get("User-Agent", "")))
         bodiless = Request(verb, path.target, b"", kind, options)
         if verb in (Verb.GET, Verb.LIST, Verb.WATCH):
@@ -509,5 +514,5 @@ def with_field_manager(options: Options, manager: str) -> Options:
     return msgspec.structs.replace(options, field_manager=manager)
 
 
-def with_past_revision(request: Request, revision: int) -> Request:
-    return msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, at=revision))
+def with_options(request: Request, **changes: Any) -> Request:
+    return msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, **changes))

@@ -45,8 +45,8 @@ class SessionRequests:
         """Middleware that aborts the connection of a request if its caller loses access before the response."""
         user = exchange.user
         node = NodeCaller(user.user, user.groups, user.since) if user.since and node_name_of(user) else None
-        caller, transport = exchange.session_token or node, exchange.request.transport
-        if not caller or transport is None:
+        caller = exchange.session_token or node
+        if not caller or (transport := exchange.request.transport) is None:
             return await call_next(exchange)
         transports = self._transports.setdefault(caller, [])
         transports.append(transport)

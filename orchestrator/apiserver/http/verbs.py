@@ -24,17 +24,18 @@ METHODS = {
     "DELETE": (Verb.DELETECOLLECTION, Verb.DELETE),
 }
 """The verbs of an HTTP method, for a path without and with an object name."""
+VERBS = {verb.value: verb for verb in Verb}
 
 
 def derive_verb(request: web.BaseRequest, path: ResourcePath) -> str:
     """The verb to authorize, whether or not the resource has it; "" for an HTTP method without a verb."""
     if path.watch:
-        return Verb.WATCH.value
+        return "watch"
     verbs = METHODS.get("GET" if request.method == "HEAD" else request.method)
     if verbs is None:
         return ""
     verb = verbs[bool(path.target.name)]
-    return Verb.WATCH.value if verb is Verb.LIST and parse_boolean(request.query.get("watch", "false")) else verb.value
+    return "watch" if verb == "list" and parse_boolean(request.query.get("watch", "false")) else str(verb)
 
 
 def derive_attributes(request: web.BaseRequest, path: ResourcePath) -> RequestAttributes:

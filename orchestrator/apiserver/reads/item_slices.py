@@ -57,9 +57,7 @@ class ItemCollector:
         self._items_by_tag: dict[str, list[EncodedObject]] = {}
 
     async def fetch_response(self, ask: Callable[[ApiRequest], Awaitable[Response]], message: ApiRequest) -> Response:
-        """Send a request with ``ask``, and return its response with all items."""
-        if message.request.verb not in LIST_VERBS:
-            return await ask(message)
+        """Send a request for one of ``LIST_VERBS`` with ``ask``, and return its response with all items."""
         # A counter would repeat after a restart of the actor, while slices for the earlier instance may still arrive.
         tag = f"{self._context.clock.time()}/{self._context.random.getrandbits(64)}"
         items = self._items_by_tag[tag] = []

@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from functools import partial
 from heapq import merge
 
+from msgspec.structs import replace
+
 from orchestrator.store.mvcc.directory import find_key_positions
 from orchestrator.store.mvcc.fields import fields_match, get_collection
 from orchestrator.store.mvcc.machine import StateMachine
@@ -50,11 +52,13 @@ def select_empty_prefixes(machine: StateMachine, prefixes: tuple[str, ...]) -> t
 def read_range(machine: StateMachine, query: Range) -> RangeReply:
     """Reads one page of a range. The cost depends on the keys of the page, not on the rest of the range."""
     page = _read_page(machine, query)
-    return (
-        RangeReply(page.revision, [], page.more, page.count, fingerprint_values(page.values))
-        if query.stamp_only
-        else page
-    )
+    if query.stamp_only:
+        return RangeReply(page.revision, [], page.more, page.count, fingerprint_values(page.values))
+    return replace(page, values=list(map(_keep_first_part, page.values))) if query.first_part_only else page
+
+
+def _keep_first_part(value: Value) -> Value:
+    return replace(value, parts=value.parts[:1] + (b"",) * (len(value.parts) - 1))
 
 
 def _read_page(machine: StateMachine, query: Range) -> RangeReply:

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import NamedTuple
+
+import msgspec
 
 from orchestrator.api.codec.protobuf_writer import find_type
 from orchestrator.api.schema import Resource, Type
@@ -18,7 +19,7 @@ METADATA_MICROSECONDS_PER_BYTE = 0.035
 """Most of the metadata is managed fields, which are JSON even in protobuf."""
 
 
-class Form(NamedTuple):
+class Form(msgspec.Struct, frozen=True):
     api_version: str
     kind: str
     is_partial: bool
@@ -46,7 +47,9 @@ class Form(NamedTuple):
 def select_form(resource: Resource, media: MediaType, minor: int) -> Form:
     """The form of the objects in a response. For a Table, this is the form of the metadata in its rows."""
     form = select_json_form(resource, media)
-    return form._replace(message=find_type(form.api_version, form.kind, minor)) if media.type == PROTOBUF else form
+    if media.type != PROTOBUF:
+        return form
+    return msgspec.structs.replace(form, message=find_type(form.api_version, form.kind, minor))
 
 
 def select_json_form(resource: Resource, media: MediaType) -> Form:

@@ -26,7 +26,7 @@ LAST_BLOCK = b"\x01\x00\x00\xff\xff"
 
 
 @cache
-def _load_zlib() -> ModuleType:
+def load_zlib() -> ModuleType:
     """ISA-L compresses objects six times as fast as zlib, but has no wheels for some platforms."""
     try:
         return import_module("isal.isal_zlib")
@@ -36,7 +36,7 @@ def _load_zlib() -> ModuleType:
 
 def compress_body(body: bytes) -> bytes:
     charge_work(len(body) * GZIP_MICROSECONDS_PER_BYTE)
-    return bytes(_load_zlib().compress(body, 1, GZIP_WBITS))
+    return bytes(load_zlib().compress(body, 1, GZIP_WBITS))
 
 
 async def compress_if_large(pieces: AsyncIterator[bytes]) -> tuple[list[bytes], bool]:
@@ -44,7 +44,7 @@ async def compress_if_large(pieces: AsyncIterator[bytes]) -> tuple[list[bytes], 
 
     Each piece is compressed on its own, so that equal pieces of two bodies stay equal and can be shared.
     """
-    library, result, checksum, size, compressed = _load_zlib(), [], 0, 0, 0
+    library, result, checksum, size, compressed = load_zlib(), [], 0, 0, 0
     async for piece in pieces:
         result.append(piece)
         size += len(piece)
@@ -58,7 +58,7 @@ async def compress_if_large(pieces: AsyncIterator[bytes]) -> tuple[list[bytes], 
 
 
 def _deflate_piece(piece: bytes) -> bytes:
-    compressor = _load_zlib().compressobj(1, wbits=-zlib.MAX_WBITS)
+    compressor = load_zlib().compressobj(1, wbits=-zlib.MAX_WBITS)
     return bytes(compressor.compress(piece) + compressor.flush(zlib.Z_SYNC_FLUSH))
 
 
@@ -76,13 +76,13 @@ class GzipStream:
 
     def __init__(self, stream: Stream) -> None:
         self._stream = stream
-        self._compressor: zlib._Compress | None = _load_zlib().compressobj(1, wbits=-zlib.MAX_WBITS)
+        self._compressor: zlib._Compress | None = load_zlib().compressobj(1, wbits=-zlib.MAX_WBITS)
         self._unsent = GZIP_HEADER
         self._checksum = 0
         self._size = 0
 
     async def write(self, data: bytes, /) -> None:
-        self._checksum, self._size = _load_zlib().crc32(data, self._checksum), self._size + len(data)
+        self._checksum, self._size = load_zlib().crc32(data, self._checksum), self._size + len(data)
         if self._compressor is None:
             await self._send(_encode_stored_blocks(data))
         else:

@@ -81,13 +81,6 @@ class ListCacheEntry:
         """An LZ4 block begins with its uncompressed size."""
         return sum([int.from_bytes(run[:4], "little") for run in self.list_runs()])
 
-    def make_conditional(self, request: Request) -> Request:
-        if self.cached is None:
-            return request
-        return msgspec.structs.replace(
-            request, options=msgspec.structs.replace(request.options, unless=self.cached.stamp)
-        )
-
     def get_items_if_current(self, stamp: tuple[int, int] | None) -> list[list[bytes]] | None:
         """The cached items if their stamp equals ``stamp``, else None."""
         return self.cached.slices if self.cached is not None and self.cached.stamp == stamp else None

@@ -75,12 +75,14 @@ async def encode_items(
     else:
         slices, size = [], 0
         async for batch in iter_slices(response.items or (), EncodedObject.count_bytes):
-            slices.append(await offloader.run(cache.pack_slice, form, batch))
-            size += sum(map(len, slices[-1]))
+            texts, runs = await offloader.run(cache.pack_slice, form, batch)
+            size += sum(map(len, runs))
             if entry is not None and size > MAX_BYTES:
                 entry.store(None, [])
-                entry, slices = None, slices[-1:]
-            yield unpack_runs(slices.pop() if entry is None else slices[-1])
+                entry, slices = None, []
+            if entry is not None:
+                slices.append(runs)
+            yield texts
     if entry is not None:
         entry.store(response.stamp, slices)
 

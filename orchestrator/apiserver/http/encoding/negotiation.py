@@ -22,10 +22,10 @@ class MediaType:
 
     type: str
     parameters: dict[str, str] = field(default_factory=dict)
+    as_kind: str = field(init=False)
 
-    @property
-    def as_kind(self) -> str:
-        return self.parameters.get("as", "")
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "as_kind", self.parameters.get("as", ""))
 
 
 @bounded_cache(CACHE_SIZE)

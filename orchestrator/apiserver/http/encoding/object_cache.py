@@ -97,16 +97,20 @@ class ObjectCache:
 
     def encode_slice(self, form: Form, items: Sequence[EncodedObject]) -> list[bytes]:
         """Encode a slice of a list."""
-        return unpack_runs(self.pack_slice(form, items))
+        return self.pack_slice(form, items)[0]
 
-    def pack_slice(self, form: Form, items: Sequence[EncodedObject]) -> list[bytes]:
-        """Encode a slice of a list as compressed runs."""
-        return [self._pack_run(form, run) for run in _split_into_runs(form.select_parts(items))]
+    def pack_slice(self, form: Form, items: Sequence[EncodedObject]) -> tuple[list[bytes], list[bytes]]:
+        """Encode a slice of a list. Returns its objects, and the same objects as compressed runs."""
+        runs = [self._pack_run(form, run) for run in _split_into_runs(form.select_parts(items))]
+        return [text for texts, _ in runs for text in texts], [packed for _, packed in runs]
 
-    def _pack_run(self, form: Form, run: Sequence[EncodedObject]) -> bytes:
+    def _pack_run(self, form: Form, run: Sequence[EncodedObject]) -> tuple[list[bytes], bytes]:
         # The objects would take ten times the memory of the value, so the key has their revisions and their SipHash.
         key = form, _encode([item.revision for item in run]), hash(tuple(run))
-        return self._runs.get(key) or self._runs.put(key, lz4.block.compress(_encode(self._encode_run(form, run))))
+        if (packed := self._runs.get(key)) is not None:
+            return unpack_runs([packed]), packed
+        texts = self._encode_run(form, run)
+        return texts, self._runs.put(key, lz4.block.compress(_encode(texts)))
 
     def _encode_run(self, form: Form, run: Sequence[EncodedObject]) -> list[bytes]:
         if not self._kept or (kept := self._kept.get(form)) is None:

@@ -84,8 +84,24 @@ async def build_http_response(
     entry: ListCacheEntry | None = None,
 ) -> web.StreamResponse:
     """The HTTP response to a resource request."""
+    if response.items is not None and response.code < 400 and not response.body:
+        stream = await _encode_list(response, view, resource, cache, now, entry, offloader)
+        http_response = await _build_list_response(response.code, stream, view, offloader)
+    else:
+        http_response = await offloader.run(_build_single_response, response, view, resource, cache, now)
+    if response.flow is not None:
+        headers = http_response.headers
+        headers[FLOW_HEADERS[0]], headers[FLOW_HEADERS[1]] = response.flow
+    if response.warnings:
+        add_warning_headers(http_response, response.warnings)
+    return http_response
+
+
+def _build_single_response(
+    response: Response, view: ResponseFormat, resource: Resource, cache: ObjectCache, now: float
+) -> web.Response:
+    """The response with a stored object, a ``Status`` or another document."""
     headers = {}
-    body: bytes | ListStream
     if response.code >= 400 or response.body:
         document: Object = _decode(response.body)
         retry = (document.get("details") or {}).get("retryAfterSeconds") if response.code >= 400 else None
@@ -97,21 +113,11 @@ async def build_http_response(
         elif view.media.as_kind and response.code < 400 and document.get("kind") != "Status":
             raise errors.not_acceptable((JSON, YAML, PROTOBUF))
         body = escape_like_go(orjson.dumps(document))
-    elif response.items is not None:
-        body = await _encode_list(response, view, resource, cache, now, entry, offloader)
     elif response.object is not None:
-        body = await offloader.run(_encode_object, response.object, view, resource, cache, now)
+        body = _encode_object(response.object, view, resource, cache, now)
     else:
         body = b"{}"
-    if isinstance(body, ListStream):
-        http_response = await _build_list_response(response.code, body, view, offloader)
-    else:
-        http_response = await offloader.run(build_document_response, response.code, body, view, headers)
-    if response.flow is not None:
-        http_response.headers.update(zip(FLOW_HEADERS, response.flow, strict=True))
-    if response.warnings:
-        add_warning_headers(http_response, response.warnings)
-    return http_response
+    return build_document_response(response.code, body, view, headers)
 
 
 def add_warning_headers(http_response: web.StreamResponse, warnings: Sequence[str]) -> None:

@@ -7,6 +7,7 @@ holds the changes back, or ends the watch. After the end of a watch, a new list 
 from __future__ import annotations
 
 import asyncio
+import gc
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
@@ -22,6 +23,7 @@ from orchestrator.apiserver.frontend_messages import FetchServerInfo, ServerRequ
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.definitions import CatalogReplica
 from orchestrator.apiserver.http.encoding.forms import Form
+from orchestrator.apiserver.http.encoding.gzip_stream import load_zlib
 from orchestrator.apiserver.http.encoding.kept_encodings import KeptEncodings, read_uid
 from orchestrator.apiserver.http.encoding.object_cache import ObjectCache
 from orchestrator.apiserver.http.warming.idleness import IdlePacer
@@ -80,16 +82,16 @@ def can_encode_ahead(resource: Resource) -> bool:
 class KindFollower:
     """The follower of the objects at ``target``.
 
-    With ``build_default_form``, the follower outlasts the times in which the kind is small, and only counts its objects
-    then. That form is encoded although no client has asked for it.
+    With ``build_default_forms``, the follower outlasts the times in which the kind is small, and only counts its
+    objects then. Those forms are encoded although no client has asked for them.
     """
 
     def __init__(
-        self, tools: WarmingTools, target: Target, build_default_form: Callable[[], Form] | None = None
+        self, tools: WarmingTools, target: Target, build_default_forms: Callable[[], list[Form]] | None = None
     ) -> None:
         self._tools = tools
         self._target = target
-        self._build_default_form = build_default_form
+        self._build_default_forms = build_default_forms
         self._forms: list[Form] = []
         self._kept: dict[Form, KeptEncodings] = {}
         self._frames: asyncio.Queue[Any] = asyncio.Queue()
@@ -140,7 +142,7 @@ class KindFollower:
                 await self._encode_pages(page)
             else:
                 self._drop_encodings()
-                if self._build_default_form is None:
+                if self._build_default_forms is None:
                     return False
         with self._tools.definitions.streams.track_definition(self._frames, resource):
             async with self._open_watch(page.revision) as watch:
@@ -148,7 +150,7 @@ class KindFollower:
         return True
 
     async def _encode_pages(self, page: Response) -> None:
-        for form in self._forms + ([self._build_default_form()] if self._build_default_form else []):
+        for form in self._forms + (self._build_default_forms() if self._build_default_forms else []):
             self._kept[form] = self._tools.cache.keep_encodings(form)
         self._advance_to(0)
         uids: set[str] = set()
@@ -164,6 +166,8 @@ class KindFollower:
         self._advance_to(page.revision)
         for kept in self._kept.values():
             kept.retain(uids)
+        load_zlib()
+        gc.collect(0)  # Otherwise the objects of a client's list may set off this pass, which doubles the list's time.
 
     @asynccontextmanager
     async def _open_watch(self, revision: int) -> AsyncIterator[int]:

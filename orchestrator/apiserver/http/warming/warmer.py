@@ -1,4 +1,4 @@
-"""Chooses what is encoded ahead: pods in protobuf, as informers read them, and each kind and form that was listed.
+"""Chooses what is encoded ahead: pods as informers read them, and each kind and form that was listed.
 
 Only the pods are watched while they are few. Other small kinds are counted again whenever the cluster has grown.
 """
@@ -17,6 +17,8 @@ from orchestrator.apiserver.http.warming.idleness import IdlePacer
 from orchestrator.client.protocol import Response, Target
 
 PODS = Target("", "v1", "pods")
+INFORMER_MEDIA = (MediaType(PROTOBUF), MediaType(PROTOBUF, {"as": "PartialObjectMetadataList"}))
+"""What client-go's informers ask for: whole objects, or their metadata."""
 MAX_KINDS = 512
 """The most kinds that are remembered. A further kind replaces the earliest kind that is small."""
 
@@ -29,7 +31,7 @@ class CacheWarmer:
     ) -> None:
         self._tools = WarmingTools(context, api, definitions, cache, IdlePacer(), self.note_creations)
         self._minor = minor
-        self._followers = {PODS: KindFollower(self._tools, PODS, self._build_pod_form)}
+        self._followers = {PODS: KindFollower(self._tools, PODS, self._build_pod_forms)}
         self._creations = 0
 
     def start(self) -> None:
@@ -67,7 +69,7 @@ class CacheWarmer:
         self._followers[target] = KindFollower(self._tools, target)
         return True
 
-    def _build_pod_form(self) -> Form:
+    def _build_pod_forms(self) -> list[Form]:
         pods = self._tools.definitions.catalog.resource(PODS.group, PODS.version, PODS.resource)
         assert pods is not None
-        return select_form(pods, MediaType(PROTOBUF), self._minor)
+        return [select_form(pods, media, self._minor) for media in INFORMER_MEDIA]

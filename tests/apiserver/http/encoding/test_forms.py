@@ -132,10 +132,10 @@ def build_pods(count, text=""):
     ]
 
 
-@pytest.mark.parametrize("library", [zlib, gzip_stream._load_zlib()], ids=["zlib", "default"])
+@pytest.mark.parametrize("library", [zlib, gzip_stream.load_zlib()], ids=["zlib", "default"])
 @pytest.mark.parametrize("accept", [JSON, PROTOBUF])
 async def test_only_a_large_list_is_compressed(monkeypatch, library, accept):
-    monkeypatch.setattr(gzip_stream, "_load_zlib", lambda: library)
+    monkeypatch.setattr(gzip_stream, "load_zlib", lambda: library)
     for count, decompress in ((0, bytes), (1, bytes), (20, gzip.decompress)):
         arguments = PODS, build_pods(count, "x" * 100_000), accept, ObjectCache()
         assert decompress(await encode_list(*arguments, gzip=True)) == await encode_list(*arguments)

@@ -35,14 +35,15 @@ LABEL = {"metadata": {"labels": {"changed": "yes"}}}
 
 @pytest.fixture
 def spy(monkeypatch):
-    """Records the objects that are encoded and the followers' requests. Clearing ``idle`` makes the process busy."""
-    spy = SimpleNamespace(encoded=[], requests=[], idle=asyncio.Event())
+    """Records the objects that are encoded, whole or as metadata, and the followers' requests. Clearing ``idle`` makes
+    the process busy."""
+    spy = SimpleNamespace(encoded=[], metadata=[], requests=[], idle=asyncio.Event())
     spy.idle.set()
     encode_objects, send_request = Form.encode_objects, follower.KindFollower._send_request
 
     def record_encoding(form, items):
         texts = encode_objects(form, items)
-        spy.encoded += [item.decode_metadata()["name"] for item in items]
+        (spy.metadata if form.is_partial else spy.encoded).extend(item.decode_metadata()["name"] for item in items)
         return texts
 
     async def record_request(self, verb, *args):
@@ -90,8 +91,9 @@ async def read(session, path, accept=PROTOBUF):
         return body
 
 
-async def wait_until_current(api, cache, resource="pods", *, forms=1):
-    """Wait until the kept encodings are those of the stored objects."""
+async def wait_until_current(api, cache, resource="pods", *, other_forms=0):
+    """Wait until the kept encodings are those of the stored objects. Pods have the two forms of informers."""
+    forms = (2 if resource == "pods" else 1) + other_forms
     target = Target("stable.example.com" if resource == "crontabs" else "", "v1", resource)
     items = (await api.ask(Request(Verb.LIST, target))).items
 
@@ -112,17 +114,20 @@ async def test_the_first_list_of_pods_encodes_nothing_and_a_change_costs_one_obj
     await create_pods(api, range(2 * LARGE))
     async with serve(api) as (session, cache):
         await wait_for_watches(spy, 1)
-        assert len(spy.encoded) == 2 * LARGE
+        assert len(spy.encoded) == len(spy.metadata) == 2 * LARGE
         spy.encoded.clear()
+        spy.metadata.clear()
         requests = len(spy.requests)
         await read(session, PODS)
         await read(session, PODS + STREAM)
-        assert spy.encoded == []
+        await read(session, PODS, PROTOBUF + METADATA)
+        await read(session, PODS + STREAM, PROTOBUF + METADATA.replace("List", ""))
+        assert spy.encoded == spy.metadata == []
         for round_number in range(80):  # More frames than the first credit of the watch.
             await api.patch("pods", "p3", {"metadata": {"labels": {"round": str(round_number)}}})
             await wait_until_current(api, cache)
         await read(session, PODS)
-        assert spy.encoded == ["p3"] * 80
+        assert spy.encoded == spy.metadata == ["p3"] * 80
         await api.delete("pods", "p4")
         await wait_until_current(api, cache)
         assert len(spy.requests) == requests
@@ -157,7 +162,7 @@ async def test_responses_have_the_bytes_of_a_server_that_encodes_nothing_ahead(a
         await api.patch("pods", "p2", LABEL)
         await api.delete("pods", "p3")
         await create_pods(api, [100])
-        await wait_until_current(api, cache, forms=1 if accept == PROTOBUF else 2)
+        await wait_until_current(api, cache, other_forms=PROTOBUF not in accept)
         changes = f"?watch=1&resourceVersion={revision}&timeoutSeconds=1"
         past = f"?resourceVersion={revision - 1}&resourceVersionMatch=Exact"
         for query in ("", "?limit=7", "?labelSelector=changed", past, STREAM, changes):
@@ -165,7 +170,7 @@ async def test_responses_have_the_bytes_of_a_server_that_encodes_nothing_ahead(a
             warm_body, cold_body = await asyncio.gather(*(read(side, PODS + query, media) for side in (warm, cold)))
             assert b"p2" in warm_body or "limit" in query
             assert warm_body == cold_body, query
-        await wait_until_current(api, cache, forms=1 if accept == PROTOBUF else 2)
+        await wait_until_current(api, cache, other_forms=PROTOBUF not in accept)
 
 
 async def test_a_small_cluster_encodes_nothing_until_it_grows_and_frees_the_memory_when_it_shrinks(api, spy):
@@ -207,7 +212,7 @@ async def test_the_encodings_stay_within_their_limit(api, spy, monkeypatch):
     async with serve(api, "cold", encodes_ahead=False) as (cold, _), serve(api) as (session, cache):
         await wait_for_watches(spy, 1)
         assert 0 < len(spy.encoded) < LARGE
-        for watch_count, accept in enumerate((JSON, JSON + METADATA, PROTOBUF + METADATA), 2):
+        for watch_count, accept in enumerate((JSON, JSON + METADATA), 2):
             await read(session, PODS, accept)
             await wait_for_watches(spy, watch_count)
             await api.patch("pods", "p9", {"metadata": {"labels": {"count": str(watch_count)}}})
