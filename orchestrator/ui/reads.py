@@ -7,7 +7,7 @@ from typing import Any
 from actors import LoopClock, Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.reason import EXPLAINING_MANAGER
-from orchestrator.apimachinery.encoded import decode_part
+from orchestrator.apimachinery.encoded import EncodedObject, decode_part
 from orchestrator.apiserver.frontend_messages import ReadHistory, ReadTimeline, ServerRequest
 from orchestrator.apiserver.http.audit import audit_additional_read, get_request_origin
 from orchestrator.apiserver.resource_lookup import resolve_resource
@@ -33,6 +33,8 @@ from orchestrator.ui.versions import encode_version
 REQUEST_SECONDS = 30.0
 MAX_OBJECTS = 5000
 """The maximum number of objects that one read of a diagnosis returns."""
+PAGE_SIZE = 500
+"""A complete list is read in pages, because the event loop copies each response in one turn."""
 
 
 async def perform_read(
@@ -57,11 +59,7 @@ async def perform_read(
             response = await send_read(api, identity, list_(query.kind, query.namespace, options))
             return FORBIDDEN if response.code == 403 else [item.decode() for item in response.items or ()]
         case ReadAll():
-            options = Options(limit=query.limit, label_selector=query.labels, field_selector=query.fields)
-            response = await send_read(api, identity, list_(query.kind, query.namespace, options))
-            if response.code == 403:
-                return FORBIDDEN
-            return None if response.continue_token else response.items
+            return await _read_all(api, identity, query)
         case ReadTime():
             return LoopClock().time() if now is None else now
         case DryRun():
@@ -88,6 +86,21 @@ async def perform_read(
         case Connect():
             return None
     return "" if read_log is None else await read_log(query)
+
+
+async def _read_all(api: Ref[ServerRequest], identity: Identity, query: ReadAll) -> object:
+    items: list[EncodedObject] = []
+    token = ""
+    while len(items) < query.limit:
+        limit = min(PAGE_SIZE, query.limit - len(items))
+        options = Options(limit=limit, continue_token=token, label_selector=query.labels, field_selector=query.fields)
+        response = await send_read(api, identity, list_(query.kind, query.namespace, options))
+        if response.items is None:
+            return FORBIDDEN if response.code == 403 else None
+        items += response.items
+        if not (token := response.continue_token):
+            return items
+    return None
 
 
 async def send_read(api: Ref[ServerRequest], identity: Identity, request: Request) -> Response:
