@@ -105,13 +105,13 @@ class ClusterConfig:
 
     By default, a daemon with 100 nodes or more runs its controllers and its scheduler in a worker process, if a second
     core is free at the start and the daemon is not one of several members. With simulated nodes and four free cores,
-    such a daemon uses ``api-server: each``, unless it has an audit log, ``delays`` or an etcd. With five, its
-    kubelets get a worker unless they have static pods, and with six so do the controllers of ReplicaSets and Jobs. The
-    limits of its cgroup count: one worker needs 768 MiB of memory, ``api-server: each`` needs 1.75 GiB, and each
-    further worker 512 MiB.
+    such a daemon uses ``api-server: each``, unless it has an audit log, ``delays`` or an etcd. With five, and
+    without static pods, the controllers of workloads get a third worker, and the kubelets join the other controllers.
+    The limits of its cgroup count: one worker needs 768 MiB of memory, ``api-server: each`` 1.75 GiB, and the third
+    worker 2.25 GiB.
 
     With ``api-server: each``, each worker process validates and admits the writes of its own components. If no
-    component is placed, the daemon starts one worker, or two if three cores are free, and more as above. This value
+    component is placed, the daemon starts one worker, two if three cores are free, or three as above. This value
     cannot be combined with an audit log.
     """
     apiserver: dict[str, Any] = field(default_factory=dict)

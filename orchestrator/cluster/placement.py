@@ -32,15 +32,14 @@ ONE_PROCESS = "none"
 """The value of ``--place`` that assigns every component to the daemon's process, whose name is ""."""
 AUTOMATIC_PLACEMENT = dict.fromkeys(("scheduler", *CONTROLLER_PARTS), "worker")
 """The HTTP server stays in the daemon's process: in another, it serves reads and unchanged applies more slowly."""
-POD_CONTROLLERS = ("replicaset-controller", "job-controller")
-"""These create most pods, which is about half of the work of all controllers."""
+WORKLOAD_CONTROLLERS = ("deployment", "replicaset", "statefulset", "daemonset", "job")
+"""These do most of the controllers' work."""
 API_SERVER, EACH_PROCESS = "api-server", "each"
 LARGE_CLUSTER_NODES = 100
 MIN_FREE_CORES = 1.5
 MIN_FREE_CORES_FOR_API_SERVERS = 3.5
 """Four cores, of which other programs use less than half of one."""
 MIN_FREE_CORES_FOR_KUBELETS = MIN_FREE_CORES_FOR_API_SERVERS + 1
-MIN_FREE_CORES_FOR_POD_CONTROLLERS = MIN_FREE_CORES_FOR_KUBELETS + 1
 
 
 def choose_placement(
@@ -63,13 +62,11 @@ def choose_placement(
 
 
 def _place_with_api_servers(free_cores: float, can_move_kubelets: bool) -> dict[str, str]:
-    """Each further worker relieves the process that is the busiest without it."""
+    """A fourth worker would not help: the daemon's process is the busiest, and each worker adds to its work."""
     scheduler = "scheduler" if free_cores >= MIN_FREE_CORES + 1 else "worker"
     place = {**AUTOMATIC_PLACEMENT, "scheduler": scheduler, API_SERVER: EACH_PROCESS}
     if can_move_kubelets and free_cores >= MIN_FREE_CORES_FOR_KUBELETS:
-        place["kubelets"] = "nodes"
-        if free_cores >= MIN_FREE_CORES_FOR_POD_CONTROLLERS:
-            place |= dict.fromkeys(POD_CONTROLLERS, "pods")
+        place |= {"kubelets": "worker"} | dict.fromkeys(map(format_controller_part, WORKLOAD_CONTROLLERS), "workloads")
     return place
 
 

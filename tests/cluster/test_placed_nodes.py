@@ -2,12 +2,14 @@
 
 import os
 import signal
+from dataclasses import replace
 from functools import partial
 
 import pytest
 
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, DEPLOYMENTS, EVENTS, NODES, PODS
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.worker_choice import choose_cluster_placement
 from orchestrator.controllers.stages.controllers import STAGES
 from orchestrator.embedding.daemon import FaultyDaemon
 from orchestrator.kubelet.messages import Describe
@@ -133,3 +135,16 @@ async def test_pods_follow_stages_also_after_the_worker_is_killed():
         await kill_worker(cluster)
         await wait_for_kubelets(cluster)
         assert await read_statuses(cluster) == before
+
+
+async def test_no_container_restarts_when_all_workers_of_the_automatic_placement_are_killed():
+    config = ClusterConfig(nodes=2, runtime="simulated", place={"api-server": "each"})
+    async with FaultyDaemon(replace(config, place=choose_cluster_placement(config, lambda: 8))) as cluster:
+        before = await run_pods(cluster, 4)
+        pids = set(list_worker_pids())
+        for pid in pids:
+            os.kill(pid, signal.SIGKILL)
+        await wait_for(lambda: len(set(list_worker_pids()) - pids) == len(pids) == 3)
+        await run_pods(cluster, 6)
+        await wait_for_kubelets(cluster)
+        assert before.items() <= (await read_statuses(cluster)).items()

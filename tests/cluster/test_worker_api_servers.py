@@ -29,8 +29,8 @@ wait_for = partial(wait_until, timeout_seconds=60, interval_seconds=0.05)
 @pytest.mark.parametrize(
     ("fields", "free_cores", "workers", "has_servers"),
     [
-        ({}, 7.9, {"worker", "scheduler", "nodes", "pods"}, True),
-        ({}, 4.8, {"worker", "scheduler", "nodes"}, True),
+        ({}, 7.9, {"worker", "scheduler", "workloads"}, True),
+        ({}, 4.8, {"worker", "scheduler", "workloads"}, True),
         ({"kubelet": {"staticPodPath": "/pods"}}, 8, {"worker", "scheduler"}, True),
         ({"kubelet": {"nodes": {"node-2": {"staticPodPath": "/pods"}}}}, 8, {"worker", "scheduler"}, True),
         ({"place": "api-server=each", "runtime": "process"}, 8, {"worker", "scheduler"}, True),
@@ -55,7 +55,7 @@ def test_workers_get_api_servers_on_request_or_in_a_large_simulated_cluster(fiel
     place = choose_cluster_placement(ClusterConfig(**fields), lambda: free_cores)
     config = ClusterConfig(**fields | {"place": place})
     assert (set(config.workers), has_worker_api_servers(config.place)) == (workers, has_servers)
-    assert config.place.get("kubelets", "") == next(iter(workers & {"nodes", "other"}), "")
+    assert bool(config.place.get("kubelets")) == bool(workers & {"workloads", "other"})
 
 
 def test_the_placement_reaches_the_workers_and_none_overrides_it():
