@@ -7,6 +7,8 @@ from base64 import b64decode
 from collections.abc import Sequence
 from typing import Any
 
+import msgspec
+
 from orchestrator.apimachinery import jsonpath
 from orchestrator.cli.errors import CommandError, NeedsKubectl
 from orchestrator.cli.remote.resource import DiscoveredResource
@@ -94,12 +96,7 @@ def strip_managed_fields(obj: Object) -> Object:
 
 
 def format_json(document: Any) -> str:
-    import json
-
-    import msgspec
-
-    # With ``indent``, the standard library uses its encoder in Python, which is several times slower.
-    return msgspec.json.format(json.dumps(document, ensure_ascii=False), indent=4)
+    return msgspec.json.format(msgspec.json.encode(document), indent=4).decode()
 
 
 def format_yaml(document: Any) -> str:
