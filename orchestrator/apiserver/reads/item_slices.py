@@ -17,26 +17,33 @@ from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apiserver.offloading import iter_slices
 from orchestrator.client.protocol import ApiRequest, ItemSlice, Response, Verb
 
-LONG_LIST_BYTES = 4 * 1024 * 1024
+LONG_LIST_BYTES = 1024 * 1024
 LONG_LIST_ITEMS = 4096
 """A list that exceeds neither ``LONG_LIST_BYTES`` nor this count travels in its response."""
 SLICE_SECONDS = 30.0
 """How long the receiver may take to accept one slice."""
 LIST_VERBS = frozenset((Verb.LIST, Verb.WATCH, Verb.DELETECOLLECTION))
+_SENT = EncodedObject(b"", b"", b"")
 
 
-async def send_items_ahead(message: ApiRequest, response: Response) -> None:
-    """Send the items of a long list to the request's receiver. Raises Timeout if the receiver no longer waits."""
-    if message.item_receiver is None or not _is_long(response.items):
+async def send_items_ahead(message: ApiRequest, items: list[EncodedObject]) -> None:
+    """Move a long list to the request's receiver. Raises Timeout if the receiver no longer waits.
+
+    Each slice is freed once it is sent, so that the receiver's copy of the next slice can take its memory.
+    """
+    if message.item_receiver is None or not _is_long(items):
         return
-    receiver, tag = message.item_receiver
-    async for batch in iter_slices(response.items or (), EncodedObject.count_bytes):
+    (receiver, tag), sent = message.item_receiver, 0
+    async for batch in iter_slices(items, EncodedObject.count_bytes):
         if not await receiver.ask(ItemSlice(tag, list(batch)), SLICE_SECONDS):
             raise errors.timeout("the client stopped waiting for the list")
+        items[sent : sent + len(batch)] = [_SENT] * len(batch)
+        sent += len(batch)
+    items.clear()
 
 
 def omit_sent_items(message: ApiRequest, response: Response) -> Response:
-    """The response without the items that ``send_items_ahead`` has sent."""
+    """The response without its items, if ``send_items_ahead`` has sent a copy of their list."""
     if message.item_receiver is None or not _is_long(response.items):
         return response
     return msgspec.structs.replace(response, items=[])

@@ -313,7 +313,8 @@ class RequestDispatcher:
         try:
             response = await convert_response(call.resource, await self.handlers.select_handler(call)(call))
             if single_message is not None and response.items:
-                await send_items_ahead(single_message, response)
+                # The audit log may record the items afterwards.
+                await send_items_ahead(single_message, response.items if self._audit is None else response.items.copy())
         except errors.StatusError as error:
             response = error_response(error)
         except AskTimeout:

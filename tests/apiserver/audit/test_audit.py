@@ -17,6 +17,7 @@ from orchestrator.apiserver.audit.settings import AuditSettings, LogSettings
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.limits.list_memory import ListMemory
 from orchestrator.apiserver.http.server import HttpServer
+from orchestrator.apiserver.reads import item_slices
 from tests.apiserver.harness import ApiServerHarness, config_map, start_api_server
 
 pytestmark = pytest.mark.real_loop
@@ -207,3 +208,16 @@ async def test_a_large_list_that_has_to_wait_is_recorded_once(tmp_path, monkeypa
     assert len(read_events(tmp_path, "RequestReceived", requestURI="/api/v1/secrets")) == 1
     [event] = read_events(tmp_path, requestURI="/api/v1/secrets")
     assert event["responseStatus"]["code"] == 200
+
+
+@pytest.mark.parametrize("view", ["", ";as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"])
+async def test_the_event_of_a_list_that_travels_in_slices_has_the_whole_objects(tmp_path, monkeypatch, view):
+    monkeypatch.setattr(item_slices, "LONG_LIST_ITEMS", 1)
+    async with start_audited_server(tmp_path) as server:
+        for name in "ab":
+            await server.api.create("configmaps", config_map(name, text=name))
+        path, headers = "/api/v1/namespaces/default/configmaps", {"Accept": f"application/json{view}"}
+        async with server.session.get(path, headers=headers) as response:
+            assert [item["metadata"]["name"] for item in (await response.json())["items"]] == ["a", "b"]
+    (event,) = read_events(tmp_path, verb="list", requestURI=path)
+    assert [item["data"] for item in event["responseObject"]["items"]] == [{"text": "a"}, {"text": "b"}]

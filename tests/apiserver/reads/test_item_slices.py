@@ -11,7 +11,8 @@ from orchestrator.apiserver import storage
 from orchestrator.apiserver.http.encoding.conversion import json_to_yaml
 from orchestrator.apiserver.http.encoding.lists import ListStream
 from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
-from orchestrator.apiserver.reads.item_slices import LONG_LIST_BYTES, ItemCollector
+from orchestrator.apiserver.offloading import SLICE_BYTES
+from orchestrator.apiserver.reads.item_slices import ItemCollector
 from orchestrator.store.protocol import VALUE_OVERHEAD_BYTES
 from tests.apiserver.harness import config_map, pod, start_api_server
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
@@ -89,7 +90,7 @@ async def test_a_long_list_reaches_an_http_client_in_several_messages(monkeypatc
     async with start_secured_server() as server:
         token = await server.create_user("ann", "cluster-admin")
         for name in ALL_NAMES:
-            await server.api.create("configmaps", config_map(name, text="x" * (LONG_LIST_BYTES // 5)))
+            await server.api.create("configmaps", config_map(name, text="x" * SLICE_BYTES))
         _, listed = await server.call(token, CONFIG_MAPS)
         _, text = await server.call(token, CONFIG_MAPS, headers={"Accept": "application/yaml"})
         headers = {"Authorization": f"Bearer {token}"}

@@ -2,7 +2,7 @@
 
 An object has one entry, so a change replaces the entry and a deletion frees it. An entry is used only for an object
 with the same content, so an outdated entry costs time but changes no response. Worker threads use the entries without
-a lock. A race can only drop an entry or miscount its bytes until the next ``retain``.
+a lock. A race can only drop an entry, keep an outdated one or miscount bytes until the next ``retain``.
 """
 
 from __future__ import annotations
@@ -38,8 +38,10 @@ class KeptEncodings:
         """The memory of the entries in bytes."""
         self.revision = 0
         """The revision up to which the owner has applied all changes."""
-        self._entries: dict[str, tuple[int, int, bytes]] = {}
-        """The revision, the SipHash and the compressed encoding of each object, by uid."""
+        self._entries: dict[int, tuple[int, bytes]] = {}
+        """The revision and the compressed encoding of each object, by its SipHash. So a read need not decode a uid."""
+        self._hashes: dict[str, int] = {}
+        """The key of each object's entry, by uid."""
         self._dictionary: dict[None, bytes] = {}
         """Set once, with ``setdefault``, which is atomic."""
 
@@ -51,21 +53,24 @@ class KeptEncodings:
         return None if packed is None else lz4.block.decompress(packed, dict=self._dictionary[None])
 
     def _find_packed(self, item: EncodedObject) -> bytes | None:
-        entry = self._entries.get(read_uid(item))
-        return entry[2] if entry is not None and entry[0] == item.revision and entry[1] == hash(item) else None
+        entry = self._entries.get(hash(item))
+        return entry[1] if entry is not None and entry[0] == item.revision else None
 
     def put(self, item: EncodedObject, text: bytes) -> None:
         packed = lz4.block.compress(text, dict=self._dictionary.setdefault(None, text[:DICTIONARY_BYTES]))
         uid = read_uid(item)
         self.discard(uid)
-        self._entries[uid] = item.revision, hash(item), packed
+        key = self._hashes[uid] = hash(item)
+        self._entries[key] = item.revision, packed
         self.size += len(packed) + ENTRY_BYTES
 
     def discard(self, uid: str) -> None:
-        if (entry := self._entries.pop(uid, None)) is not None:
-            self.size -= len(entry[2]) + ENTRY_BYTES
+        if (key := self._hashes.pop(uid, None)) is not None and (entry := self._entries.pop(key, None)) is not None:
+            self.size -= len(entry[1]) + ENTRY_BYTES
 
     def retain(self, uids: Set[str]) -> None:
         """Drop the entries of all other objects."""
-        self._entries = {uid: entry for uid, entry in self._entries.copy().items() if uid in uids}
-        self.size = sum([len(entry[2]) + ENTRY_BYTES for entry in self._entries.copy().values()])
+        self._hashes = {uid: key for uid, key in self._hashes.copy().items() if uid in uids}
+        keys = set(self._hashes.copy().values())
+        self._entries = {key: entry for key, entry in self._entries.copy().items() if key in keys}
+        self.size = sum([len(entry[1]) + ENTRY_BYTES for entry in self._entries.copy().values()])
