@@ -41,15 +41,17 @@ class ConsistentHash:
 
     def __init__(self, key: Callable[[Any], Key]) -> None:
         self._key = key
-        self._paths: list[str] = []
+        self._members: tuple[Ref[Any], ...] = ()
+        self._positions: dict[str, int] = {}
         self._ring = HashRing(())
 
     def choose(self, members: Sequence[Ref[Any]], message: Message) -> Ref[Any]:
         """The member responsible for the message's key on the hash ring."""
-        paths = [f"{ref.node}/{ref.path}" for ref in members]
-        if paths != self._paths:
-            self._paths, self._ring = paths, HashRing(paths)
-        return members[paths.index(self._ring.find(self._key(message)))]
+        if tuple(members) != self._members:
+            self._members = tuple(members)
+            self._positions = {f"{ref.node}/{ref.path}": position for position, ref in enumerate(members)}
+            self._ring = HashRing(self._positions)
+        return members[self._positions[self._ring.find(self._key(message))]]
 
 
 class Router(Actor):

@@ -28,7 +28,7 @@ async def gather_evidence(runtime: ClusterRuntime, kind: Kind, obj: Object | Non
     try:
         all_pods = (await client.list(PODS)).objects()
         nodes = (await client.list(NODES)).objects()
-        pods = select_related_pods(kind, obj, all_pods)
+        pods = await list_related_pods(client, kind, obj)
         steps, trigger = await _trace_causes(store, kind, obj, unready_pods(pods))
     except (StatusError, TransportError, ActorError):
         return Evidence(obj)
@@ -54,20 +54,14 @@ async def explain_state(runtime: ClusterRuntime, kind: Kind, obj: Object) -> str
     return cause.sentence.removeprefix(f"pod/{name}").lstrip(": ") if kind == PODS else cause.sentence
 
 
-def select_related_pods(kind: Kind, obj: Object, pods: Sequence[Object]) -> list[Object]:
-    """The pod itself, or the pods that a workload or Service selects, oldest first."""
-    meta, spec = obj["metadata"], obj.get("spec") or {}
+async def list_related_pods(client: Client, kind: Kind, obj: Object) -> list[Object]:
+    """The pod itself, or the pods that a workload or Service selects, oldest first. Raises ``StatusError``."""
     if kind == PODS:
         return [obj]
-    if not (selector := read_pod_selector(spec)):
+    if not kind.namespaced or not (selector := read_pod_selector(obj.get("spec") or {})):
         return []
-    label_selector = from_label_selector(selector)
-    selected = [
-        pod
-        for pod in pods
-        if pod["metadata"]["namespace"] == meta.get("namespace")
-        and label_selector.matches(pod["metadata"].get("labels") or {})
-    ]
+    labels = str(from_label_selector(selector))
+    selected = (await client.list(PODS, obj["metadata"]["namespace"], labels=labels)).objects()
     return sorted(selected, key=lambda pod: (pod["metadata"]["creationTimestamp"], pod["metadata"]["name"]))
 
 
@@ -78,14 +72,14 @@ async def has_lost_ready_pods(client: Client, kind: Kind, obj: Object) -> bool:
     if not counted:
         return False
     try:
-        pods = (await client.list(PODS, obj["metadata"]["namespace"])).objects()
+        pods = await list_related_pods(client, kind, obj)
     except (StatusError, TransportError):
         return False
     counts_terminating = kind.resource in ("statefulsets", "daemonsets")
     ready = [
         pod for pod in pods if is_ready(pod) and (counts_terminating or "deletionTimestamp" not in pod["metadata"])
     ]
-    return len(select_related_pods(kind, obj, ready)) < int(counted)
+    return len(ready) < int(counted)
 
 
 async def _trace_causes(

@@ -8,7 +8,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import controller_of
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import CRONJOBS, JOBS, PODS, Kind
-from orchestrator.embedding.evidence import select_related_pods
+from orchestrator.embedding.evidence import list_related_pods
 from orchestrator.embedding.kind_names import object_title
 
 MAX_PORT = 65535
@@ -19,11 +19,11 @@ async def find_pod(client: Client, kind: Kind, name: str, namespace: str) -> Obj
     obj = await client.get(kind, name, namespace)
     if kind == PODS:
         return obj
-    pods = (await client.list(PODS, namespace)).objects()
     if kind == CRONJOBS:  # A CronJob has no selector.
-        pods = _select_owned(pods, _select_owned((await client.list(JOBS, namespace)).objects(), [obj]))
+        jobs = _select_owned((await client.list(JOBS, namespace)).objects(), [obj])
+        pods = _select_owned((await client.list(PODS, namespace)).objects(), jobs)
     else:
-        pods = select_related_pods(kind, obj, pods)
+        pods = await list_related_pods(client, kind, obj)
     if not pods:
         raise errors.status(404, "NotFound", f"{object_title(kind, name)} has no pods")
     return min(reversed(pods), key=rank_by_state)
