@@ -366,7 +366,9 @@ class ClusterRuntime:
 
     async def stop_controller(self, name: str) -> None:
         """Stop a built-in controller until ``start_controller``."""
-        await self.system.stop_actor(self.system.ref(f"{CONTROLLERS_PATH}/{name}"))
+        path = f"{CONTROLLERS_PATH}/{name}"
+        await self.system.stop_actor(self.system.ref(path))
+        self.components.informers.unsubscribe_subtree(path)
 
     async def start_controller(self, name: str) -> None:
         await self.system.spawn(self._build_controller_spec(name), parent=self.system.ref(CONTROLLERS_PATH))

@@ -184,3 +184,16 @@ async def test_a_crash_loop_that_no_rule_describes_does_not_end_during_the_exper
     async with Fork(dump) as fork:
         await fork.advance(600)
         assert await fork.changes() == []
+
+
+async def test_a_copy_sends_nothing_to_the_controllers_that_wait_for_its_objects():
+    async with Cluster(clock="virtual") as cluster:
+        template = {"metadata": {"labels": {"app": "web"}}, "spec": build_spec()}
+        spec = {"selector": {"matchLabels": {"app": "web"}}, "template": template}
+        await cluster.apply({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": spec})
+        await cluster.settle()
+        async with cluster.fork() as fork:
+            await fork.patch("deployment/web", {"spec": {"replicas": 2}})
+            await fork.settle()
+            assert (await fork.get("deployment/web")).status.readyReplicas == 2
+            assert not fork.system.dead_letters.counts
