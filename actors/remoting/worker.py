@@ -85,13 +85,10 @@ def end_with_parent(monitor: JobMonitor | None) -> None:
 
 
 def read_settings() -> WorkerSettings:
-    """Read the first line of standard input byte by byte, leaving the rest for ``end_with_parent``."""
-    line = b""
-    while not line.endswith(b"\n"):
-        byte = os.read(0, 1)
-        if not byte:
-            sys.exit(ORPHANED)
-        line += byte
+    """Read the only line that the parent writes to standard input."""
+    line = sys.stdin.buffer.readline()
+    if not line.endswith(b"\n"):
+        sys.exit(ORPHANED)
     return msgspec.json.decode(line, type=WorkerSettings)
 
 

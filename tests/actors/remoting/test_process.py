@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import importlib
 import os
 import signal
@@ -127,6 +128,17 @@ async def test_an_actor_is_placed_in_a_worker_process_and_reached_as_if_it_were_
         probe = await Probe.spawn(system)
         await server.tell(Greet(probe.ref, 5))
         assert (await probe.get(Note)).number == 5
+
+
+async def set_up_with_size(system: System, data: bytes) -> object:
+    return await set_up(system, len(data))
+
+
+async def test_a_worker_process_starts_with_megabytes_of_arguments() -> None:
+    async with System("main") as system, asyncio.timeout(60):
+        await system.spawn_node("w1", setup=set_up_with_size, args=[bytes(8_000_000)])
+        resident = await system.spawn(Resident, 1, node="w1", name="resident")
+        assert await resident.ask(Scale(1)) == 8_000_000
 
 
 async def test_the_crash_of_a_placed_actor_is_restarted_by_its_supervisor_here() -> None:
