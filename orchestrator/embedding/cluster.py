@@ -27,6 +27,7 @@ from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.flags import FlagError, check_cluster_flags
 from orchestrator.apiserver.reads.past import PastStoreClient
+from orchestrator.apiserver.storage import STORE_SECONDS
 from orchestrator.cluster.config import ClusterConfig, parse_image_command
 from orchestrator.cluster.config import scheduler as read_scheduler
 from orchestrator.cluster.early_listener import EarlyListener
@@ -42,6 +43,7 @@ from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE
 from orchestrator.store.archive.retention import ArchiveRetention
+from orchestrator.store.protocol import GetChangesUntil
 
 if TYPE_CHECKING:
     from orchestrator.embedding.blocking import BlockingCluster
@@ -210,11 +212,13 @@ class Cluster(ClusterVerbs):
         source = self.system.ref("server/recorder") if at and self.config.history else self._runtime.store
         with self._runtime.request_time_context():
             dump = Dump.from_store((await PastStoreClient(source, at).range("")).values)
-        now = datetime.fromtimestamp(self.system.clock.time(), UTC)
+            changes = await source.ask(GetChangesUntil(at, at - 1), STORE_SECONDS) if at else []
+        # A copy of the past begins at that time, because its containers resume at their age.
+        begin = datetime.fromtimestamp(changes[0].at / 1000 if changes else self.system.clock.time(), UTC)
         rules, options, record = self._runtime.rules, self._list_fork_options(), self._runtime.record
 
         def create_fork() -> Fork:
-            fork = Fork(dump, rules, begin=now, serve=serve, **options)
+            fork = Fork(dump, rules, begin=begin, serve=serve, **options)
             fork._used_rules = record.rules_used_by_forks
             return fork
 

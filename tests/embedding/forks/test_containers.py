@@ -197,3 +197,15 @@ async def test_a_copy_sends_nothing_to_the_controllers_that_wait_for_its_objects
             await fork.settle()
             assert (await fork.get("deployment/web")).status.readyReplicas == 2
             assert not fork.system.dead_letters.counts
+
+
+async def test_a_task_has_its_remaining_time_in_a_copy_of_the_past():
+    async with run_pod(build_spec("batch", restartPolicy="Never")) as cluster:
+        [mark] = await cluster.apply(build("ConfigMap", "mark"))
+        await cluster.advance(200)
+        assert (await read_status(cluster))["phase"] == "Succeeded"
+        async with cluster.fork(at=mark.metadata.resourceVersion) as fork:
+            await fork.advance(140)
+            assert (await read_status(fork))["phase"] == "Running"
+            await fork.advance(30)
+            assert (await read_status(fork))["phase"] == "Succeeded"
