@@ -60,7 +60,10 @@ async def list_related_pods(client: Client, kind: Kind, obj: Object) -> list[Obj
         return [obj]
     if not kind.namespaced or not (selector := read_pod_selector(obj.get("spec") or {})):
         return []
-    labels = str(from_label_selector(selector))
+    try:
+        labels = str(from_label_selector(selector))
+    except (ValueError, TypeError, AttributeError):  # The field of a custom object may have any form and meaning.
+        return []
     selected = (await client.list(PODS, obj["metadata"]["namespace"], labels=labels)).objects()
     return sorted(selected, key=lambda pod: (pod["metadata"]["creationTimestamp"], pod["metadata"]["name"]))
 

@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator import Cluster, Unmet
 from orchestrator.apimachinery.encoded import Object
-from tests.embedding.manifests import WEB
+from tests.embedding.manifests import WEB, define_kind_with_object
 
 
 async def get_wait_failure(cluster: Cluster, reference: str = "deployment/web", goal: str = "Available") -> str:
@@ -101,3 +101,12 @@ async def test_a_failed_wait_explains_an_object_without_pods() -> None:
             {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "c"}, "spec": spec}
         )
         assert re.search("why: .*fast", await get_wait_failure(cluster, "pvc/c", "phase=Bound"))
+
+
+@pytest.mark.parametrize("selector", ["{name: a b}", "{count: 3}", "{namespaces: [a]}", "{pods: {a: [b]}}"])
+async def test_a_failed_wait_explains_a_custom_object_whose_selector_has_no_labels(selector: str) -> None:
+    manifest = define_kind_with_object("Trial", "trials")
+    manifest = manifest.replace("{type: object}", "{type: object, x-kubernetes-preserve-unknown-fields: true}")
+    async with Cluster(nodes=1, seed=1) as cluster:
+        await cluster.apply(f"{manifest}spec: {{selector: {selector}}}\n")
+        assert (await get_wait_failure(cluster, "trial/first")).startswith("waited for trial/first Available")
