@@ -22,6 +22,7 @@ from podium import BlockingCluster, Cluster, StatusError
 pytestmark = pytest.mark.cluster(nodes=1, shared=True)
 
 DEFINITION = yaml.safe_load(sites.DEFINITION)
+LAST_HANDLED = "sites.example.com/last-handled-configuration"
 HANDLERS = kopf.get_default_registry()
 """The handlers of ``sites``. kopf's own runner imports the file again and registers others."""
 
@@ -164,6 +165,8 @@ async def test_a_timer_ends_what_has_expired(cluster: Cluster, operator: Operato
 async def test_what_happened_while_it_was_away_is_done_when_it_is_back(cluster: Cluster, operator: Operator) -> None:
     await cluster.apply(site("web"))
     await cluster.wait("site/web", ready(1))
+    # Until kopf has recorded the end of the creation, it would take the change for a part of the creation.
+    await cluster.wait("site/web", lambda found: LAST_HANDLED in found.metadata.annotations)
     operator.stop()
     await cluster.apply(site("web", replicas=2))
     await cluster.delete("service/web")
