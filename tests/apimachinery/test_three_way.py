@@ -17,6 +17,7 @@ COMPATIBLE = {
     "null": ({}, {"a": None}, {"b": 1}, {"a": None, "b": 1}),
     "new maps": ({}, {"m": {"a": 1}}, {"m": {"b": 2}}, {"m": {"a": 1, "b": 2}}),
     "adjacent lines": ("a\nb\nc", "A\nb\nc", "a\nB\nc", "A\nB\nc"),
+    "a line between two changes": ("a\nb\nc", "A\nb\nC", "a\nB\nc", "A\nB\nC"),
     "shifted lines": ("a\nb\nc\n", "x\na\nb\nc\n", "a\nb\n", "x\na\nb\n"),
     "long text": (LONG, f"a\n{LONG}", f"{LONG}b\n", f"a\n{LONG}b\n"),
     "one container": (named("a", x=1, y=1), named("a", x=2, y=1), named("a", x=1, y=2), named("a", x=2, y=2)),

@@ -52,6 +52,11 @@ def test_each_start_selects_its_cluster_and_says_so(podium, mode):
         assert find_port() == port
 
 
+def test_a_first_context_names_no_earlier_one(podium, user_file):
+    user_file.unlink()
+    assert "the current context is podium\n" in podium("up --detach")
+
+
 def test_keep_context_adds_the_context_without_selecting_it(podium, user_file):
     assert "commands still go to the context work" in podium("up -d --keep-context")
     assert [context["name"] for context in read(user_file)["contexts"]] == ["work", "podium"]

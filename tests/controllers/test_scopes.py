@@ -79,8 +79,9 @@ async def test_a_namespace_does_not_limit_a_cluster_scoped_kind(cluster, kind, n
     assert controller.seen["shop/a"] == [name]
 
 
-async def test_a_reference_into_another_namespace_fails(cluster):
-    await cluster.run(define_copier(Reference("secrets", name=lambda obj: "x"), namespace={"secrets": "shop"}))
+@pytest.mark.parametrize("choice", [{"name": lambda obj: "x"}, {"selector": lambda obj: {"app": "x"}}])
+async def test_a_reference_into_another_namespace_fails(cluster, choice):
+    await cluster.run(define_copier(Reference("secrets", **choice), namespace={"secrets": "shop"}))
     assert "watches secrets only in shop, not in default" in await read_failed_wait(cluster)
 
 

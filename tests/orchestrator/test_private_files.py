@@ -11,7 +11,7 @@ from actors.durable.store import Change
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.daemon.lifecycle import prepare_start
 from orchestrator.daemon.systemd import ServiceNotifier
-from orchestrator.private_files import create_private_directory
+from orchestrator.private_files import create_private_directory, write_private_file
 from orchestrator.store.snapshot_file import write_snapshot_file
 from tests.apiserver.audit.log_lines import write_lines
 
@@ -72,3 +72,12 @@ async def test_the_store_of_durable_actors_and_its_journal_are_private(tmp_path)
     modes = read_modes(tmp_path)
     await store.close()
     assert modes == {"state": 0o600, "state-wal": 0o600}
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can keep another user as the owner")
+def test_a_file_that_root_replaces_keeps_its_owner(tmp_path):
+    path = tmp_path / "kubeconfig"
+    path.touch()
+    os.chown(path, 1234, 5678)
+    write_private_file(path, b"new")
+    assert (path.read_bytes(), path.stat().st_uid, path.stat().st_gid) == (b"new", 1234, 5678)

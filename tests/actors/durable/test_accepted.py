@@ -124,6 +124,24 @@ async def test_timers_streams_and_actors_without_durable_fields_delay_no_stop():
     assert now() - begin < 1.0
 
 
+async def test_tells_that_a_task_sends_during_the_stop_do_not_prolong_it():
+    async def feed():
+        while True:
+            await asyncio.sleep(0.005)
+            await purse.tell(Deposit())
+
+    store = MemoryStore()
+    async with System(store=store) as system:
+        purse = await system.spawn(Purse, name="purse")
+        for _ in range(10):
+            await purse.tell(Deposit())
+        feeder, begin = asyncio.create_task(feed()), now()
+    feeder.cancel()
+    await asyncio.gather(feeder, return_exceptions=True)
+    assert now() - begin < 1.0
+    assert await read_balance(store) >= 10
+
+
 async def test_the_wait_ends_after_ten_seconds_with_a_warning():
     store = MemoryStore()
     with capture_logs() as entries:

@@ -48,6 +48,15 @@ async def test_a_failure_stays_for_thirty_days_and_a_result_for_an_hour(restarts
             assert await list_ids(jobs) == ids
 
 
+async def test_without_a_store_a_failure_stays_for_an_hour():
+    async with System() as system:
+        jobs = await system.spawn(Jobs, Mailer, name="mail")
+        await run_job(jobs, "failed")
+        for seconds, ids in ((3500.0, ["failed"]), (200.0, [])):
+            await asyncio.sleep(seconds)
+            assert await list_ids(jobs) == ids
+
+
 async def test_the_id_of_a_failure_is_free_after_keep_seconds():
     """SEMANTICS 23.4"""
     async with System(store=MemoryStore()) as system:

@@ -46,6 +46,12 @@ def test_an_option_takes_every_form_of_a_duration_but_no_negative_one(module, li
         parse_line(module, f"{line}=-1s")
 
 
+def test_the_grace_period_of_down_is_at_most_ten_minutes():
+    assert parse_line("down", "--grace-period=10m") == parse_line("down", "--grace-period=600")
+    with pytest.raises(SystemExit):
+        parse_line("down", "--grace-period=601")
+
+
 @pytest.mark.parametrize("fault", ["delay", "time-out", "outage", "slow-disk", "clock-skew node-1"])
 def test_a_fault_takes_a_duration_with_units(fault):
     assert float(build_fault_request(parse_line("verb.fault", f"{fault} 1m30s"))["arguments"][-1]) == 90
