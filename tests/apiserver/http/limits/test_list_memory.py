@@ -122,3 +122,15 @@ async def test_readers_of_a_list_share_it_although_the_revision_advances(query):
             await settle()
             sizes.append(memory.held_bytes)
         assert 0 < sizes[1] - sizes[0] < sizes[0] / 4
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_a_head_request_for_a_large_list_gets_no_body():
+    async with start_secured_server() as server:
+        token = await server.create_user("ann", "cluster-admin")
+        await server.api.create("configmaps", config_map("large", text="x" * 600_000))
+        connection = await server.send_head(token, "HEAD", CONFIG_MAPS, "Connection: close")
+        await run_until(lambda: connection.is_closed)
+        head, _, body = connection.read().partition(b"\r\n\r\n")
+    assert (head.split()[1], len(body)) == (b"200", 0)
