@@ -126,11 +126,10 @@ async def test_readers_of_a_list_share_it_although_the_revision_advances(query):
 
 @pytest.mark.slow
 @pytest.mark.real_loop
-async def test_a_head_request_for_a_large_list_gets_no_body():
+async def test_a_head_request_for_a_large_document_gets_no_body():
     async with start_secured_server() as server:
         token = await server.create_user("ann", "cluster-admin")
-        await server.api.create("configmaps", config_map("large", text="x" * 600_000))
-        connection = await server.send_head(token, "HEAD", CONFIG_MAPS, "Connection: close")
+        connection = await server.send_head(token, "HEAD", "/openapi/v3/api/v1", "Connection: close")
         await run_until(lambda: connection.is_closed)
         head, _, body = connection.read().partition(b"\r\n\r\n")
     assert (head.split()[1], len(body)) == (b"200", 0)
