@@ -64,6 +64,13 @@ def test_an_edit_names_the_version_that_the_user_saw(text):
     assert json.loads(call("edit", original=original, text=text)["json"])["metadata"] == original["metadata"]
 
 
+def test_an_edit_may_change_and_remove_other_metadata():
+    original = build_config_map({}, labels={"tier": "old"}, annotations={"note": "x"})
+    text = HEADER.replace("}", ", labels: {tier: new}}")
+    saved = json.loads(call("edit", original=original, text=text)["json"])
+    assert saved["metadata"] == {"name": "a", "labels": {"tier": "new"}}
+
+
 def test_a_pasted_manifest_is_merged_into_the_latest_version():
     original = build_config_map({"a": "1"}, resourceVersion="5", generation=1)
     latest = build_config_map({"a": "1", "b": "2"}, resourceVersion="6", generation=2)

@@ -27,3 +27,9 @@ def test_a_home_directory_is_no_project(tmp_path):
     create_files(tmp_path, {"package.json": "", "tools/run.py": ""})
     paths = find_program_files(["missing", f"{tmp_path}/tools/run.py"], [tmp_path])
     assert paths == {tmp_path / "tools", tmp_path / "tools/run.py"}
+
+
+def test_of_the_variables_in_a_command_only_search_paths_are_visible(tmp_path):
+    create_files(tmp_path, {"library/module": "", "data/secret": ""})
+    argv = ["missing", f"PYTHONPATH={tmp_path}/library:/missing", f"DATA={tmp_path}/data"]
+    assert find_program_files(argv, [tmp_path]) == {tmp_path / "library"}

@@ -24,3 +24,9 @@ async def test_the_room_ends_before_the_file_has_to_grow(tmp_path):
     await log.append(HardState(1, 1, 0), [LogEntry(index + 1, 1)])
     assert has_wal_room(str(wal))
     await log.close()
+
+
+@pytest.mark.parametrize("size", [0, 8, 1 << 16])
+def test_a_file_without_a_header_has_room_unless_it_is_empty(tmp_path, size):
+    (tmp_path / "log-wal").write_bytes(bytes(size))
+    assert has_wal_room(str(tmp_path / "log-wal")) == bool(size)
