@@ -129,6 +129,19 @@ def test_a_forwarded_port_never_leads_to_a_server_of_the_machine(site, host):
         assert select.select([machine_server], [], [], 0)[0] == []
 
 
+@pytest.mark.parametrize("action", ["httpGet", "tcpSocket", "grpc"])
+@ON_PROCESSES
+def test_a_probe_never_reaches_a_server_of_the_machine(site, action):
+    with socket.create_server(("0.0.0.0", 0)) as machine_server:
+        pod = build_server(name := f"deaf-{action.lower()}")
+        pod["metadata"]["labels"] = {}
+        probe = {action: {"port": machine_server.getsockname()[1]}, "failureThreshold": 1, "periodSeconds": 1}
+        pod["spec"]["containers"][0]["livenessProbe"] = probe
+        site.apply(pod)
+        site.wait(f"pod/{name}", "phase=Failed")
+        assert select.select([machine_server], [], [], 0)[0] == []
+
+
 @ON_PROCESSES
 def test_a_forwarded_port_leads_to_a_server_on_the_localhost_of_the_pod(site):
     pod, port = build_server("local"), find_free_port()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator
+from typing import Protocol, runtime_checkable
 
 from orchestrator.kubelet.container_config.environment import expand_arguments
 from orchestrator.kubelet.pods.hook import UNLIMITED_SECONDS, CommandExecutor
@@ -24,12 +25,21 @@ COMMAND_START_SECONDS = 0.5
 """After this time a command counts as started, so that slow commands do not hold up the others."""
 
 
+@runtime_checkable
+class ServerChecker(Protocol):
+    """A runtime whose pods may have an address at which the servers of the machine answer too."""
+
+    async def check_server(self, container_id: str, port: int) -> None:
+        """Raise ``ConnectionRefusedError`` if the container's pod is such a pod, and does not listen on the port."""
+
+
 class NetworkProber:
     """Probes the real containers of one node. ``host`` is the address of pods that use the node's network."""
 
     def __init__(self, runtime: CommandExecutor, host: str) -> None:
         self.does_io = True
         self._runtime = runtime
+        self._server_checker = runtime if isinstance(runtime, ServerChecker) else None
         self._host = host
         self._slots = asyncio.Semaphore(MAX_PROBES)
         self._hook_slots = asyncio.Semaphore(MAX_PROBES)  # Hooks that never end must not hold up the probes.
@@ -45,6 +55,8 @@ class NetworkProber:
                 return await self._run_exec_probe(container, probe.exec.command, container_id, seconds)
         try:
             async with self._slots if seconds < UNLIMITED_SECONDS else self._hook_slots:
+                if refusal := await self._explain_missing_server(container, probe, container_id, ip):
+                    return ProbeResult(False, refusal)
                 if (get := probe.http_get) is not None:
                     return await probe_http(get, resolve_port(container, get.port), ip or self._host, seconds)
                 async with asyncio.timeout(seconds):
@@ -53,6 +65,18 @@ class NetworkProber:
             return ProbeResult(False, f"no response within {seconds:g}s")
         except (OSError, RuntimeFailure, ValueError) as failure:
             return ProbeResult(False, str(failure))
+
+    async def _explain_missing_server(self, container: Container, probe: Probe, container_id: str, ip: str) -> str:
+        """Why a request to the pod must not be sent: only a server of the machine could answer it."""
+        action = probe.http_get or probe.tcp_socket or probe.grpc
+        if self._server_checker is None or action is None or getattr(action, "host", "") not in ("", ip):
+            return ""
+        port = resolve_port(container, action.port)
+        try:
+            await self._server_checker.check_server(container_id, port)
+        except ConnectionRefusedError as error:
+            return explain_connect_error(error, ip, port)
+        return ""
 
     @contextlib.asynccontextmanager
     async def _hold_start_slot(self) -> AsyncIterator[None]:

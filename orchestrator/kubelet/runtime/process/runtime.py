@@ -95,6 +95,8 @@ class _ProcessPod:
         self.containers: dict[str, StoredContainer] = {}
         self.states: dict[str, ShimContainerState] = {}
         self.link: ShimClient | None = None
+        self.checked_servers: dict[int, str] = {}
+        """For each port, the last container for which the pod was found to listen there."""
 
     def to_stored_pod(self) -> StoredPod:
         return StoredPod(self.config, self.sandbox, self.kernel)
@@ -288,6 +290,13 @@ class ProcessRuntime:
         if pid is None or not (host := await asyncio.to_thread(find_listening_host, pid, address.packed, port)):
             raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused")
         return str(ip_address(host))
+
+    async def check_server(self, container_id: str, port: int) -> None:
+        """The search reads the kernel's tables of all sockets, so it is not repeated once it has succeeded."""
+        pod, _ = self._find_container(container_id)
+        if pod.checked_servers.get(port) != container_id:
+            await self.find_server(pod.config.pod_uid, port)
+            pod.checked_servers[port] = container_id
 
     async def remove_pod(self, pod_uid: str) -> None:
         if self.before_removal is not None:

@@ -38,23 +38,30 @@ class ExposureWatch:
         exposed = _list_exposed_sockets()
         new = {name for name in exposed.keys() - self._known if exposed[name][:2] not in self._public_ports}
         self._known = set(exposed)
-        if not new:
-            return
-        held, hidden_users = _list_held_sockets(_list_descendants(roots))
-        if hidden_users:  # A socket of such a user that no visible process holds belongs to a hidden one.
-            visible, _ = _list_held_sockets(int(name) for name in os.listdir("/proc") if name.isdigit())
-            held |= {name for name in new - visible if exposed[name][2] in hidden_users}
-        for name in new & held:
+        for name in _select_held_sockets({name: exposed[name][2] for name in new}, roots):
             raise NotKept(*exposed[name][:2])
 
 
 def find_listening_host(root: int, pod_host: bytes, port: int) -> bytes | None:
     """The packed address of a pod's own TCP server: at ``pod_host``, or in a process below ``root``."""
-    hosts = {name: host for name, protocol, host, number, _ in _iter_servers() if (protocol, number) == (TCP, port)}
-    if pod_host in hosts.values():
+    servers = {
+        name: (host, user) for name, kind, host, number, user in _iter_servers() if (kind, number) == (TCP, port)
+    }
+    if any(host == pod_host for host, _ in servers.values()):
         return pod_host
-    held, _ = _list_held_sockets(_list_descendants([root]))
-    return next((host if any(host) else pod_host for name, host in hosts.items() if name in held), None)
+    held = _select_held_sockets({name: user for name, (_, user) in servers.items()}, [root])
+    return next((host if any(host) else pod_host for name, (host, _) in servers.items() if name in held), None)
+
+
+def _select_held_sockets(users: dict[str, int], roots: Iterable[int]) -> set[str]:
+    """Those sockets, given with their users, that a process below ``roots`` holds."""
+    if not users:
+        return set()
+    held, hidden_users = _list_held_sockets(_list_descendants(roots))
+    if hidden_users:  # A socket of such a user that no visible process holds belongs to a hidden one.
+        visible, _ = _list_held_sockets(int(name) for name in os.listdir("/proc") if name.isdigit())
+        held |= {name for name in users.keys() - visible if users[name] in hidden_users}
+    return users.keys() & held
 
 
 def _list_exposed_sockets() -> dict[str, tuple[str, int, int]]:
