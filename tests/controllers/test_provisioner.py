@@ -261,11 +261,19 @@ async def test_a_local_path_class_can_ask_for_volumes_of_the_type_local(harness)
     assert (await harness.objects(PERSISTENTVOLUMES), machine.directories) == ([], {})
 
 
+async def test_a_class_that_names_the_place_of_its_data_gets_no_volume_in_the_data_directory(harness):
+    await start_provisioner(harness, machine := Machine("n1"), serves_local_path=True)
+    await create_local_path_claim(harness, parameters={"nodePath": "/mnt/large-disk"})
+    [warning] = await list_warnings(harness)
+    assert "install local-path-provisioner" in warning
+    assert (await harness.objects(PERSISTENTVOLUMES), machine.directories) == ([], {})
+
+
 async def test_a_local_path_volume_grows_and_is_removed_even_after_the_real_provisioner_came(harness):
     machine = Machine("n1")
     await start_provisioner(harness, machine, serves_local_path=True)
-    await create_local_path_claim(harness, allowVolumeExpansion=True, parameters={"nodePath": "/mnt"})
-    assert await list_warnings(harness) == {"the built-in provisioner ignores the parameters nodePath of the class"}
+    await create_local_path_claim(harness, allowVolumeExpansion=True, parameters={"pathPattern": "a"})
+    assert await list_warnings(harness) == {"the built-in provisioner ignores the parameters pathPattern of the class"}
     await install_real_provisioner(harness)
     change = {"spec": {"resources": {"requests": {"storage": "9Gi"}}}}
     await harness.client.patch(PERSISTENTVOLUMECLAIMS, "data", "default", change)

@@ -68,6 +68,10 @@ from orchestrator.controllers.volumes.matching import (
 )
 from orchestrator.controllers.volumes.placement import choose_holders, may_be_unused
 
+NODE_PATH_REFUSAL = (
+    "the class has the parameter nodePath, but the built-in provisioner keeps volumes in the data directory: "
+    "install local-path-provisioner, or use a class without that parameter"
+)
 MAX_PREFIX_LENGTH = 200
 """The most characters of namespace and claim in a directory's name, which may have 255 with the volume's name."""
 NODE_RETRY_SECONDS = 5.0
@@ -215,7 +219,11 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
                 return DONE
             if not self.cache(DEPLOYMENTS).empty(BY_PROVISIONER):
                 return requeue_after(NODE_RETRY_SECONDS)  # It may be uninstalled before it acts.
-            if parameters := storage_class.rest.get("parameters"):
+            parameters = storage_class.rest.get("parameters") or {}
+            if "nodePath" in parameters:
+                self.event(PERSISTENTVOLUMECLAIMS, claim, "ProvisioningFailed", NODE_PATH_REFUSAL, warning=True)
+                return DONE
+            if parameters:
                 text = f"the built-in provisioner ignores the parameters {', '.join(sorted(parameters))} of the class"
                 self.event(PERSISTENTVOLUMECLAIMS, claim, "IgnoredParameters", text, warning=True)
         if error := _describe_unsupported_claim(claim):
