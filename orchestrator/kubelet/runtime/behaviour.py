@@ -6,7 +6,6 @@ Kubernetes tests expect it to be missing.
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -97,8 +96,8 @@ class Behaviour(msgspec.Struct, frozen=True):
     def __post_init__(self) -> None:
         if self.ports is not None and not _is_port_list(self.ports):
             raise ValueError(f"ports: expected a list of numbers from 1 to {MAX_PORT}, found {self.ports!r}")
-        for problem in _iter_contradictions(self):
-            warnings.warn(f"Behaviour: {problem}", stacklevel=2)
+        if problem := next(_iter_contradictions(self), ""):
+            raise ValueError(problem)
 
 
 _DEFAULT_VALUES = {field.name: field.default for field in msgspec.structs.fields(Behaviour)} | {"http": {}}
@@ -121,7 +120,7 @@ def _iter_contradictions(behaviour: Behaviour) -> Iterator[str]:
             yield from (f"{other} has no effect beside {field}" for other in others if other in named_fields)
     for field in ("log_lines", "error_lines"):
         if field in named_fields and isinstance(getattr(behaviour, field), str):
-            yield f"{field} is a string, so each character becomes a line; pass a list of lines"
+            yield f"{field} is a string; pass a list of lines"
     for field in sorted(named_fields):
         value = getattr(behaviour, field)
         if value is None or not field.endswith(("_seconds", "_bytes", "_millis", "_code")):

@@ -117,10 +117,9 @@ async def test_a_behaviour_that_does_not_suit_its_pod_warns_once(fields, labels,
         ({"exit_code": 256}, "at most 255"),
     ],
 )
-def test_contradicting_fields_warn_at_the_callers_line(fields, message):
-    with pytest.warns(UserWarning, match=message) as warned:
+def test_contradicting_fields_are_refused(fields, message):
+    with pytest.raises(ValueError, match=message):
         Behaviour(**fields)
-    assert warned[0].filename == __file__
 
 
 @pytest.mark.parametrize("selector", [{"value": "web"}, {"label": "app=web"}])
