@@ -34,7 +34,19 @@ class FieldCodec:
             try:
                 typed.get_plain_decoder()
             except Exception as error:
-                raise Unpackable(type(actor).__qualname__, name, f"it could not be read back: {error}") from error
+                raise Unpackable(owner, name, f"it could not be read back: {error}") from error
+            self._check_initial_value(name)
+
+    def _check_initial_value(self, name: str) -> None:
+        """Code that relies on the default entries of a ``defaultdict`` or ``Counter`` would fail after a restart."""
+        initial = getattr(self._actor, name, None)
+        if not (isinstance(initial, dict) and hasattr(initial, "__missing__")):
+            return
+        with suppress(msgspec.MsgspecError):  # The first save reports a value that cannot be decoded.
+            if type(self.types[name].decode_parts(*unwrap(self.encode_value(name, initial)))) is dict:
+                cause = f"a {type(initial).__qualname__} would be read back as a dict"
+                remedy = "begin with {}, and use get or setdefault"
+                raise Unpackable(type(self._actor).__qualname__, name, f"{cause}: {remedy}")
 
     def restore(self, stored: EncodedFields, written: EncodedFields) -> bool:
         """Set the fields on the actor. Returns whether defaults were added. Raises ``ValueError`` for a misfit.

@@ -1,7 +1,7 @@
 """A declaration that looks durable is stored as it is, or is refused."""
 
 import dataclasses
-from collections import Counter, defaultdict
+from collections import Counter, OrderedDict, defaultdict
 from typing import ClassVar
 
 import pytest
@@ -95,7 +95,7 @@ async def store_values(store, annotation, default, values=()):
 @pytest.mark.parametrize(
     ("annotation", "default", "values", "field"),
     [
-        (dict[str, int], defaultdict(int), [], "value"),
+        (dict[str, int], OrderedDict(), [], "value"),
         (bytes, b"", [bytearray(b"a"), bytearray(b"b")], "value"),
         (list[dict[str, int]], [], [[Counter("a")]], "value[]"),
         (dict[str, int], {}, [*({"a": number} for number in range(TYPE_SAMPLE)), Counter("b")], "value"),
@@ -110,8 +110,19 @@ async def test_a_value_that_changes_its_type_is_stored_with_one_warning(caplog, 
 async def test_a_default_that_existing_state_replaces_with_a_plain_dict_is_named(caplog):
     store = MemoryStore()
     await store_values(store, dict[str, int], {}, [{"a": 1}])
-    await store_values(store, dict[str, int], defaultdict(int))
-    assert "defaultdict would be read back as dict" in caplog.text
+    await store_values(store, dict[str, int], OrderedDict())
+    assert "OrderedDict would be read back as dict" in caplog.text
+
+
+@pytest.mark.parametrize("initial", [defaultdict(int), Counter()])
+@pytest.mark.parametrize("has_state", [False, True])
+async def test_an_initial_value_whose_default_entries_a_restart_would_lose_is_refused(initial, has_state):
+    """SEMANTICS 22.11"""
+    store = MemoryStore()
+    if has_state:
+        await store_values(store, dict[str, int], {}, [{"a": 1}])
+    with pytest.raises(StartFailed, match=r"Holder.value .* would be read back as a dict: begin with"):
+        await store_values(store, dict[str, int], initial)
 
 
 async def test_a_default_in_the_style_of_dataclasses_is_named():
