@@ -22,7 +22,7 @@ TABLES = Path(__file__).with_name("tables")
 SECTION = re.compile(r"(<!-- tables/([\w-]+\.json) -->\n).*?(<!-- end -->)", re.DOTALL)
 MAX_IDLE_LOAD = 0.5
 IDLE_WAIT_SECONDS = 300
-"""The load average of an earlier benchmark decays within this time."""
+"""The load average of earlier work decays within this time."""
 
 
 def wait_until_idle() -> float:
@@ -78,9 +78,10 @@ def main() -> None:
     if unknown := [name for name in names if name not in paths]:
         parser.error(f"expected names among {', '.join(paths)}, found {', '.join(unknown)}")
     try:
+        load = wait_until_idle() if names else 0.0
         for name in names:
-            print(f"{name}: starts when the machine is idle", file=sys.stderr)
-            record_table(paths[name], wait_until_idle())
+            print(f"measuring {name}", file=sys.stderr)
+            record_table(paths[name], load)
     except subprocess.CalledProcessError as error:
         sys.exit(f"{error.output.decode()}{error}")
     finally:
