@@ -33,14 +33,15 @@ RunPodium = Callable[[Sequence[str]], Awaitable[tuple[int, str]]]
 BACKUP = BackgroundWork(
     "backup",
     "the scheduled backup was not created",
-    f"remove the cause; the backup is repeated every {RETRY_SECONDS / 60:g} minutes",
+    "remove the cause, and restart the daemon if you change its settings; "
+    f"the backup is repeated every {RETRY_SECONDS / 60:g} minutes",
     min_failures=1,
     min_seconds=0,
 )
 RETENTION = BackgroundWork(
     "backup-retention",
     RETENTION_WARNING,
-    "permit listing and deleting at the backups' destination, or set backup.keep to all",
+    "permit listing and deleting at the backups' destination, or set backup.keep to all and restart the daemon",
     min_failures=1,
     min_seconds=0,
 )

@@ -10,6 +10,7 @@ from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.daemon.backup_scheduler import CHECK_SECONDS, RETRY_SECONDS, BackupScheduler, build_backup_arguments
 from orchestrator.daemon.datadir import LAST_BACKUP_FILE
+from orchestrator.health import list_lasting_failures
 from tests.support.degradations import read_causes
 
 PERIOD = 600
@@ -99,7 +100,9 @@ async def test_a_schedule_that_would_undo_the_encryption_at_rest_degrades_at_the
     policy, backups = settings({"backup": {"schedule": "@daily"}})["backup"], Backups()
     scheduler = child(lambda: BackupScheduler(policy, tmp_path, backups, backups.run_podium, encrypts_secrets=True))
     await system.spawn(scheduler, name="backups")
-    assert "encryptionKeys" in read_causes(system)["backup"]
+    (failure,) = list_lasting_failures(system)
+    assert "encryptionKeys" in failure.cause
+    assert "restart the daemon" in failure.remedy  # The daemon reads the setting only at its start.
 
 
 def test_a_schedule_that_keeps_all_backups_deletes_none(tmp_path):
