@@ -147,6 +147,7 @@ def commit_file(name):
     [
         ("tests/test_a.py", ["a"]),
         ("docs/page.md", ["manual"]),
+        ("bench/tables/start.json", ["manual"]),
         ("tests/helper.py", ["a", "b", "manual"]),
         ("product.py", ["a", "b", "manual"]),
         ("requirements.lock", ["a", "b", "manual"]),

@@ -12,6 +12,8 @@ from tools.runner.step import Step
 
 TEST_VARIABLES = ("PYTEST_", "E2E_", "SWEEP_", "PODIUM_")
 """The prefixes of the environment variables that select or configure tests."""
+READ_WITH_PROSE = ("docs/", "mkdocs.yml", "bench/tables/", "bench/results/", "tests/support/medium.txt")
+"""Like Markdown, these files matter only to the manual's steps and to the unit tests."""
 
 
 def hash_files(root: Path) -> dict[str, str]:
@@ -23,7 +25,7 @@ def hash_files(root: Path) -> dict[str, str]:
 
 def is_input(name: str, step: Step) -> bool:
     """Every file is an input, except for the durations, and the test modules and prose that the step does not read."""
-    if name.endswith(".md") or name.startswith("docs/") or name == "mkdocs.yml":
+    if name.endswith(".md") or name.startswith(READ_WITH_PROSE):
         return step.reads_prose
     if name.startswith("tests/") and PurePath(name).match("test_*.py"):
         return f"{name}/".startswith(tuple(f"{path}/" for path in step.tests))
