@@ -133,7 +133,7 @@ def test_a_step_that_did_not_run_fails_the_run(run, command, reason):
 
 
 def commit_file(name):
-    Path(name).parent.mkdir(exist_ok=True)
+    Path(name).parent.mkdir(parents=True, exist_ok=True)
     Path(name).write_text("text")
     subprocess.run(["git", "add", "."], check=True)
     subprocess.run(
