@@ -4,6 +4,7 @@ import asyncio
 import os
 import socket
 import subprocess
+import sys
 from contextlib import contextmanager
 
 import pytest
@@ -280,6 +281,20 @@ async def test_root_without_the_right_to_trace_keeps_a_server_of_another_user_or
     container_id = await run_container(machine.kit, name="root")
     await run_python(machine, container_id, "import os; os.setuid(1000); create_server(('', 8080)).accept()")
     assert "listen on $POD_IP" in (await wait_for_state(machine.kit, container_id, RunState.EXITED)).message
+
+
+def test_root_without_the_right_to_trace_finds_a_server_that_has_given_up_root():
+    program = """
+import os, socket, subprocess
+from orchestrator.kubelet.runtime.process.interception.exposure import find_listening_host
+own, foreign = (socket.create_server(("127.0.0.1", 0)) for _ in range(2))
+ports = [server.getsockname()[1] for server in (own, foreign)]
+with subprocess.Popen("cat", stdin=subprocess.PIPE, user=1000, pass_fds=[own.fileno()]) as pod:
+    own.close()
+    print(*(find_listening_host(pod.pid, bytes((127, 1, 1, 1)), port) is not None for port in ports))
+"""
+    command = ["setpriv", "--bounding-set=-sys_ptrace", sys.executable, "-c", program]
+    assert subprocess.check_output(command, text=True) == "True False\n"
 
 
 async def test_a_watched_container_is_not_ended_for_its_clients_or_the_servers_of_others(machine):

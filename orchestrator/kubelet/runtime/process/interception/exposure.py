@@ -49,16 +49,21 @@ def find_listening_host(root: int, pod_host: bytes, port: int) -> bytes | None:
     }
     if any(host == pod_host for host, _ in servers.values()):
         return pod_host
-    held = _select_held_sockets({name: user for name, (_, user) in servers.items()}, [root])
+    users = {name: user for name, (_, user) in servers.items()}
+    held = _select_held_sockets(users, [root], former_users=[os.geteuid()])
     return next((host if any(host) else pod_host for name, (host, _) in servers.items() if name in held), None)
 
 
-def _select_held_sockets(users: dict[str, int], roots: Iterable[int]) -> set[str]:
-    """Those sockets, given with their users, that a process below ``roots`` holds."""
+def _select_held_sockets(users: dict[str, int], roots: Iterable[int], former_users: Iterable[int] = ()) -> set[str]:
+    """Those sockets, given with their users, that a process below ``roots`` holds.
+
+    A process may have opened its socket as one of ``former_users``, as servers do that then give up root.
+    """
     if not users:
         return set()
     held, hidden_users = _list_held_sockets(_list_descendants(roots))
     if hidden_users:  # A socket of such a user that no visible process holds belongs to a hidden one.
+        hidden_users.update(former_users)
         visible, _ = _list_held_sockets(int(name) for name in os.listdir("/proc") if name.isdigit())
         held |= {name for name in users.keys() - visible if users[name] in hidden_users}
     return users.keys() & held
