@@ -113,7 +113,7 @@ def _is_port_list(ports: object) -> bool:
 
 
 def _iter_contradictions(behaviour: Behaviour) -> Iterator[str]:
-    named_fields = list_named_fields(behaviour)
+    named_fields = {name for name in list_named_fields(behaviour) if getattr(behaviour, name) != []}
     overridden_fields = _OVERRIDDEN_FIELDS | {"pull_error": sorted(named_fields - {"pull_error"})}
     for field, others in overridden_fields.items():
         if field in named_fields:

@@ -122,6 +122,10 @@ def test_contradicting_fields_are_refused(fields, message):
         Behaviour(**fields)
 
 
+def test_an_empty_list_contradicts_nothing():
+    assert Behaviour(pull_error="gone", log_lines=[]).pull_error == "gone"
+
+
 @pytest.mark.parametrize("selector", [{"value": "web"}, {"label": "app=web"}])
 def test_a_rule_with_a_mistaken_label_is_refused(selector):
     with pytest.raises(ValueError, match="label"):
