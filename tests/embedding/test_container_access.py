@@ -143,6 +143,22 @@ def test_a_probe_never_reaches_a_server_of_the_machine(site, action):
 
 
 @ON_PROCESSES
+def test_a_probe_fails_after_a_server_of_the_machine_has_taken_over_the_port(site):
+    pod, port = build_server("replaced"), find_free_port()
+    pod["metadata"]["labels"] = {}
+    container = pod["spec"]["containers"][0]
+    server = f"busybox httpd -f -p $POD_IP:{port} & echo $! > /tmp/pid"
+    container["command"][-1] = f"{server}; wait; echo closed; exec busybox sleep 600"
+    container["readinessProbe"] = {"tcpSocket": {"port": port}, "periodSeconds": 1, "failureThreshold": 5}
+    site.apply(pod)
+    site.wait("pod/replaced")
+    site.exec("pod/replaced", ["busybox", "sh", "-c", "kill $(cat /tmp/pid)"])
+    assert next(site.logs("pod/replaced", follow=True)) == "closed\n"
+    with socket.create_server(("0.0.0.0", port)):
+        site.wait("pod/replaced", "condition=Ready=False")
+
+
+@ON_PROCESSES
 def test_a_forwarded_port_leads_to_a_server_on_the_localhost_of_the_pod(site):
     pod, port = build_server("local"), find_free_port()
     container = pod["spec"]["containers"][0]

@@ -286,12 +286,12 @@ async def test_root_without_the_right_to_trace_keeps_a_server_of_another_user_or
 def test_root_without_the_right_to_trace_finds_a_server_that_has_given_up_root():
     program = """
 import os, socket, subprocess
-from orchestrator.kubelet.runtime.process.interception.exposure import find_listening_host
+from orchestrator.kubelet.runtime.process.interception.exposure import find_listener
 own, foreign = (socket.create_server(("127.0.0.1", 0)) for _ in range(2))
 ports = [server.getsockname()[1] for server in (own, foreign)]
 with subprocess.Popen("cat", stdin=subprocess.PIPE, user=1000, pass_fds=[own.fileno()]) as pod:
     own.close()
-    print(*(find_listening_host(pod.pid, bytes((127, 1, 1, 1)), port) is not None for port in ports))
+    print(*(find_listener(pod.pid, bytes((127, 1, 1, 1)), port) is not None for port in ports))
 """
     command = ["setpriv", "--bounding-set=-sys_ptrace", sys.executable, "-c", program]
     assert subprocess.check_output(command, text=True) == "True False\n"

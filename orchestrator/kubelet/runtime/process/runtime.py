@@ -95,8 +95,12 @@ class _ProcessPod:
         self.containers: dict[str, StoredContainer] = {}
         self.states: dict[str, ShimContainerState] = {}
         self.link: ShimClient | None = None
-        self.checked_servers: dict[int, str] = {}
-        """For each port, the last container for which the pod was found to listen there."""
+        self.checked_servers: dict[int, tuple[str, str]] = {}
+        """For each port, the descriptor and the socket with which the pod was last found to listen there."""
+
+    def is_on_loopback(self) -> bool:
+        """Whether the servers of the machine also answer at the pod's address, although it has no ``hostNetwork``."""
+        return not self.config.host_network and ip_address(self.sandbox.ip).is_loopback
 
     def to_stored_pod(self) -> StoredPod:
         return StoredPod(self.config, self.sandbox, self.kernel)
@@ -282,21 +286,30 @@ class ProcessRuntime:
         return None if pod is None or pod.link is None else await asyncio.to_thread(shim_pid, pod.folder)
 
     async def find_server(self, pod_uid: str, port: int) -> str | None:
-        from orchestrator.kubelet.runtime.process.interception.exposure import find_listening_host
-
-        pod, pid = self._pods.get(pod_uid), await self.network_pid(pod_uid)
-        if pod is None or pod.config.host_network or not (address := ip_address(pod.sandbox.ip)).is_loopback:
+        if (pod := self._pods.get(pod_uid)) is None or not pod.is_on_loopback():
             return None
-        if pid is None or not (host := await asyncio.to_thread(find_listening_host, pid, address.packed, port)):
-            raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused")
+        _, _, host = await self._find_listener(pod, port)
         return str(ip_address(host))
 
     async def check_server(self, container_id: str, port: int) -> None:
-        """The search reads the kernel's tables of all sockets, so it is not repeated once it has succeeded."""
+        """The search reads the kernel's tables of all sockets, so it is not repeated while its result is open."""
         pod, _ = self._find_container(container_id)
-        if pod.checked_servers.get(port) != container_id:
-            await self.find_server(pod.config.pod_uid, port)
-            pod.checked_servers[port] = container_id
+        if not pod.is_on_loopback():
+            return
+        from orchestrator.kubelet.runtime.process.interception.exposure import find_descriptor, holds_socket
+
+        if port not in pod.checked_servers or not holds_socket(*pod.checked_servers[port]):
+            pid, socket, _ = await self._find_listener(pod, port)
+            pod.checked_servers[port] = await asyncio.to_thread(find_descriptor, pid, socket), socket
+
+    async def _find_listener(self, pod: _ProcessPod, port: int) -> tuple[int, str, bytes]:
+        """The shim's PID, and the socket and packed address of the pod's server. Raises ``ConnectionRefusedError``."""
+        from orchestrator.kubelet.runtime.process.interception.exposure import find_listener
+
+        pid, address = await self.network_pid(pod.config.pod_uid), ip_address(pod.sandbox.ip)
+        if pid is None or not (listener := await asyncio.to_thread(find_listener, pid, address.packed, port)):
+            raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused")
+        return pid, *listener
 
     async def remove_pod(self, pod_uid: str) -> None:
         if self.before_removal is not None:

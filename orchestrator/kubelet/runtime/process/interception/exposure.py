@@ -42,16 +42,37 @@ class ExposureWatch:
             raise NotKept(*exposed[name][:2])
 
 
-def find_listening_host(root: int, pod_host: bytes, port: int) -> bytes | None:
-    """The packed address of a pod's own TCP server: at ``pod_host``, or in a process below ``root``."""
+def find_listener(root: int, pod_host: bytes, port: int) -> tuple[str, bytes] | None:
+    """The socket and packed address of a pod's own TCP server: at ``pod_host``, or in a process below ``root``."""
     servers = {
         name: (host, user) for name, kind, host, number, user in _iter_servers() if (kind, number) == (TCP, port)
     }
-    if any(host == pod_host for host, _ in servers.values()):
-        return pod_host
+    for name, (host, _) in servers.items():
+        if host == pod_host:
+            return name, host
     users = {name: user for name, (_, user) in servers.items()}
     held = _select_held_sockets(users, [root], former_users=[os.geteuid()])
-    return next((host if any(host) else pod_host for name, (host, _) in servers.items() if name in held), None)
+    return next(((name, host if any(host) else pod_host) for name, (host, _) in servers.items() if name in held), None)
+
+
+def find_descriptor(root: int, socket: str) -> str:
+    """The path in ``/proc`` at which a process below ``root`` holds a socket; empty if no visible process does."""
+    for pid in _list_descendants([root]):
+        try:
+            names = os.listdir(f"/proc/{pid}/fd")
+        except OSError:
+            continue
+        for name in names:
+            if holds_socket(path := f"/proc/{pid}/fd/{name}", socket):
+                return path
+    return ""
+
+
+def holds_socket(descriptor: str, socket: str) -> bool:
+    try:
+        return os.readlink(descriptor) == socket
+    except OSError:
+        return False
 
 
 def _select_held_sockets(users: dict[str, int], roots: Iterable[int], former_users: Iterable[int] = ()) -> set[str]:
