@@ -80,17 +80,15 @@ def explain_claim(claim: Object, *, used: bool = False) -> Search[RootCause | No
         return (yield from _explain_missing_class(name, claim, class_name))
     since = storage_class["metadata"].get("creationTimestamp", "")
     failed = yield from find_latest_event(claim, "ProvisioningFailed", since=since)
+    waiting = f"{name} waits for the provisioner {provisioner} of storageclass/{class_name}"
+    if failed:
+        return RootCause(f"{waiting}: {quote_event(failed)}", "Remove the cause that the provisioner reports.")
     remedy = f"Check that the provisioner {provisioner} runs, and read its log."
     classes = {entry["metadata"]["name"]: entry for entry in (yield from list_objects(STORAGECLASSES, optional=True))}
     default = find_newest_default(classes.values(), DEFAULT_CLASS_ANNOTATIONS, DEFAULT_CLASS)
-    if default and not failed and classes[default]["provisioner"] != provisioner:
+    if default and classes[default]["provisioner"] != provisioner:
         remedy += f" If it is not installed, set spec.storageClassName to the default class {default} in a new claim."
-    return RootCause(
-        f"{name} waits for the provisioner {provisioner} of storageclass/{class_name}"
-        + (f": {quote_event(failed)}" if failed else ""),
-        remedy,
-        state=State.FAILING if failed else (yield from judge_wait(claim["metadata"].get("creationTimestamp"))),
-    )
+    return RootCause(waiting, remedy, state=(yield from judge_wait(claim["metadata"].get("creationTimestamp"))))
 
 
 def _explain_named_volume(name: str, claim: Object) -> Search[RootCause]:

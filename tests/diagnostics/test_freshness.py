@@ -9,6 +9,7 @@ from orchestrator.client.kinds import EVENTS, PODS
 from orchestrator.client.reporters import ENFORCER_START, PROXY_START
 from orchestrator.diagnostics.containers import explain_not_running
 from orchestrator.diagnostics.service import explain_missing_address
+from tests.diagnostics.parts import object_, storage_class
 from tests.diagnostics.situations import pod, service
 
 pytestmark = pytest.mark.cluster(nodes=2)
@@ -110,3 +111,15 @@ def test_a_sandbox_that_cannot_be_replaced_explains_a_pod_whose_containers_were_
 def test_the_newest_event_explains_a_load_balancer_without_an_address():
     search = explain_missing_address("web", {"metadata": {}, "spec": {"type": "LoadBalancer"}})
     assert "are in use" in answer_with_events(search, (DEFERRED_REASON, 1), ("NoAddress", 2)).sentence
+
+
+async def test_a_provisioner_that_has_reported_a_failure_is_not_suspected_of_missing(cluster):
+    spec = "spec: {storageClassName: ebs, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}"
+    for manifest in storage_class("ebs"), object_("PersistentVolumeClaim", "data", spec):
+        await cluster.apply(manifest)
+    await cluster.advance(60)
+    assert "Check that the provisioner" in await cluster.why("pvc/data")
+    await record_event(cluster, "pvc/data", "ProvisioningFailed", "unknown parameter")
+    answer = await cluster.why("pvc/data")
+    assert "unknown parameter" in answer
+    assert "Remove the cause that the provisioner reports." in answer
