@@ -56,8 +56,6 @@ def record_table(path: Path, load: float) -> None:
 def render_table(path: Path) -> str:
     table = json.loads(path.read_text())
     command = f"```sh\n{table['command']}\n```\n\n"
-    if "output" not in table:
-        return f"{command}This benchmark has no result from an idle machine.\n"
     output = "\n".join(table["output"])
     if not re.search(r"^\| ?---", output, re.MULTILINE):
         output = f"```text\n{output}\n```"
