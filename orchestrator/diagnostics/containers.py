@@ -188,6 +188,8 @@ def suggest_setup_remedy(reason: str, message: str) -> str:
         return "Choose a runAsUser and an fsGroup below 65536, or widen your ranges in /etc/subuid and /etc/subgid."
     if reason == CLAIM_EVENT:
         return "Check the pod's ResourceClaims, and the pod of their DRA driver on the node."
+    if "mountOptions" in message:
+        return "Remove that option from the PersistentVolume."
     if reason != "FailedCreatePodSandBox":
         return "Create what is missing, or correct spec.volumes."
     if "strictConfinement" in message:

@@ -76,6 +76,7 @@ def test_a_long_line_is_cut() -> None:
     ("reason", "message", "advice"),
     [
         ("FailedMount", 'configmap "web" not found', "spec.volumes"),
+        ("FailedMount", "cannot be mounted with noexec; change the mountOptions of the volume", "PersistentVolume"),
         ("FailedCreatePodSandBox", "the docker runtime does not support hostUsers: false", "another runtime"),
         ("FailedCreatePodSandBox", "listen tcp4 0.0.0.0:80: bind: address already in use", "hostPort"),
         ("FailedCreatePodSandBox", "no available IPv4 addresses on this network", "network of the node"),

@@ -126,6 +126,16 @@ def test_restrictions_that_processes_evade_are_reported() -> None:
     assert unenforced_fields(spec({"readOnlyRootFilesystem": True}), DOCKER) == []
 
 
+@pytest.mark.parametrize("field", ["seccompProfile", "appArmorProfile"])
+def test_processes_do_not_run_without_the_security_profile_that_they_name(field):
+    named, default = {field: {"type": "Localhost", "localhostProfile": "mine"}}, {field: {"type": "RuntimeDefault"}}
+    for pod in spec(named), spec(securityContext=named):
+        [problem] = unsupported_fields(pod, PROCESS)
+        assert field in problem
+        assert unsupported_fields(pod, DOCKER) == []
+    assert unsupported_fields(spec(default, securityContext=default), PROCESS) == []
+
+
 def test_the_token_that_every_pod_gets_is_not_reported() -> None:
     mounts = [{"name": "kube-api-access-x1y2z", "mountPath": "/var/run/secrets", "readOnly": True}]
     assert unenforced_fields({"containers": [{"name": "a", "volumeMounts": mounts}]}, PROCESS) == []

@@ -23,7 +23,7 @@ from orchestrator.kubelet.volumes.access import VolumeAccess
 from orchestrator.kubelet.volumes.host_path import CREATED_TYPES, HostPathProvider
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
-from orchestrator.kubelet.volumes.mount_options import asks_for_read_only
+from orchestrator.kubelet.volumes.mount_options import asks_for_read_only, check_protections
 from orchestrator.kubelet.volumes.node_files import NodeFiles
 from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group, has_fs_group, keep_root_mismatched
 from orchestrator.kubelet.volumes.sources import VolumeSources
@@ -82,6 +82,7 @@ class ClaimedVolumes:
                 raise RuntimeFailure("FailedMount", f"expected a block device, found none at {location.path}")
             return
         if location.options:
+            check_protections(await self._sources.get_bound_volume_name(pod, volume), location.options)
             self.mount_options.setdefault(pod.uid, {})[volume["name"]] = location.options
         users = self._users.setdefault(location.path, set())
         if pod.uid in users:

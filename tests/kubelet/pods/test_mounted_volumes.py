@@ -17,7 +17,7 @@ class StuckVolumes(MinimalVolumeManager):
     is_stuck, checks = True, 0
 
     def get_directory_options(self, pod_uid):
-        return {"data": ["ro", "noexec"]}
+        return {"data": ["ro", "noatime"]}
 
     async def check_unmounted(self, pod_uid):
         self.checks += 1
@@ -38,7 +38,7 @@ async def test_a_pod_is_warned_of_the_mount_options_that_have_no_effect():
         with patch.object(PodEventReporter, "warning", lambda _, pod, *event: events.append(event)):
             await node.start_kubelet(volume_manager=StuckVolumes())
             await run_pod(node)
-        assert [(reason, text.rpartition(": ")[2]) for reason, text in events] == [("MountOptionsIgnored", "noexec")]
+        assert [(reason, text.rpartition(": ")[2]) for reason, text in events] == [("MountOptionsIgnored", "noatime")]
 
 
 @pytest.mark.parametrize("is_forced", [False, True])

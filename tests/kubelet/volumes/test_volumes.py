@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -118,7 +119,7 @@ def test_a_root_that_is_open_to_everybody_fits_a_group_that_the_user_cannot_set(
 
 @pytest.mark.parametrize(
     ("options", "is_read_only", "ignored"),
-    [(["ro"], True, []), (["ro", "rw"], False, []), (["noexec,ro", "defaults"], True, ["noexec"])],
+    [(["ro"], True, []), (["ro", "rw"], False, []), (["noatime,ro", "defaults"], True, ["noatime"])],
 )
 async def test_a_mount_option_of_a_directory_takes_effect_or_is_named(node, tmp_path, options, is_read_only, ignored):
     await node.claim(spec={"local": {"path": str(tmp_path)}, "mountOptions": options})
@@ -127,6 +128,16 @@ async def test_a_mount_option_of_a_directory_takes_effect_or_is_named(node, tmp_
     assert ((await node.mode("data"))[0] == "0o700") is is_read_only
     warnings = describe_ignored_options(node.volumes.get_directory_options("u1"), RuntimeSupport())
     assert [text.rpartition(": ")[2] for text in warnings] == ignored
+
+
+@pytest.mark.parametrize(
+    ("options", "missing"),
+    [(["noexec"], "noexec"), (["nodev,nosuid", "ro"], "nosuid, nodev"), (["noexec", "exec"], "")],
+)
+async def test_a_directory_is_not_mounted_without_the_protection_that_it_asks_for(node, tmp_path, options, missing):
+    await node.claim(spec={"local": {"path": str(tmp_path)}, "mountOptions": options})
+    with pytest.raises(RuntimeFailure, match=f"mounted with {missing}; change") if missing else nullcontext():
+        await node.prepare(CLAIM)
 
 
 def test_ro_is_named_where_the_runtime_cannot_enforce_it():
