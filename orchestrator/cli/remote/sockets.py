@@ -1,4 +1,4 @@
-"""WebSockets to pods, for exec and port-forward. The first byte of each message is its channel. Imports aiohttp."""
+"""WebSockets to pods, for exec and port-forward. Imports aiohttp."""
 
 from __future__ import annotations
 

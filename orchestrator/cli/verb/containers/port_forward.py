@@ -1,10 +1,14 @@
-"""``podium port-forward``: forward local ports to a pod, with one WebSocket per connection."""
+"""``podium port-forward``: forward local ports to a pod, with one WebSocket per connection.
+
+As for kubectl, the WebSocket carries SPDY, because only that protocol can tell the pod that a client has finished.
+"""
 
 from __future__ import annotations
 
 import argparse
 import asyncio
 import sys
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from actors.patterns.tasks import RequestTasks
@@ -15,11 +19,12 @@ from orchestrator.cli.remote import pods as of_pods
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
+from orchestrator.http.spdy import DataReceived, PingReceived, SpdyConnection, StreamReset
 
 Object = dict[str, Any]
-DATA, ERROR = 0, 1
-PORT_BYTES = 2
-"""Each channel starts with the port number, little-endian."""
+TUNNEL = "SPDY/3.1+portforward.k8s.io"
+ERROR, DATA = 1, 3
+"""The numbers of a connection's two streams."""
 CHUNK_BYTES = 64 * 1024
 
 
@@ -115,30 +120,39 @@ async def forward_connection(
     session: CommandSession, path: str, port: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
 ) -> None:
     """Forward one connection until the pod closes it."""
-    from orchestrator.cli.remote.sockets import V4, open_websocket
+    from orchestrator.cli.remote.sockets import open_websocket
 
-    query = [("ports", str(port))]
-    async with open_websocket(session.connection, path, query, (V4,)) as socket, RequestTasks(OSError) as tasks:
-        tasks.start(send_to_pod(socket, reader), f"to {port}")
-        await receive_from_pod(socket, writer, port)
-
-
-async def send_to_pod(socket: Any, reader: asyncio.StreamReader) -> None:
-    """Forward local data to the pod. The protocol has no half-close: after the end the pod can still answer."""
-    while chunk := await reader.read(CHUNK_BYTES):
-        await socket.send_bytes(bytes((DATA,)) + chunk)
+    query, spdy = [("ports", str(port))], SpdyConnection()
+    async with open_websocket(session.connection, path, query, (TUNNEL,)) as socket, RequestTasks(OSError) as tasks:
+        for stream, kind in (ERROR, "error"), (DATA, "data"):
+            headers = {"streamtype": kind, "port": str(port), "requestid": "0"}
+            await socket.send_bytes(spdy.syn_stream_frame(stream, headers))
+        tasks.start(send_to_pod(socket, spdy, reader), f"to {port}")
+        await receive_from_pod(socket, spdy, writer, port)
 
 
-async def receive_from_pod(socket: Any, writer: asyncio.StreamWriter, port: int) -> None:
-    header_bytes_remaining = {DATA: PORT_BYTES, ERROR: PORT_BYTES}
+async def send_to_pod(socket: Any, spdy: SpdyConnection, reader: asyncio.StreamReader) -> None:
+    """Forward local data and its end to the pod, which can then still answer."""
+    with suppress(ConnectionError):
+        while chunk := await reader.read(CHUNK_BYTES):
+            await socket.send_bytes(spdy.data_frame(DATA, chunk))
+    await socket.send_bytes(spdy.data_frame(DATA, b"", last=True))
+
+
+async def receive_from_pod(socket: Any, spdy: SpdyConnection, writer: asyncio.StreamWriter, port: int) -> None:
     async for message in socket:
-        channel, content = message.data[0], message.data[1:]
-        skip = min(header_bytes_remaining.get(channel, 0), len(content))
-        if skip:
-            header_bytes_remaining[channel] -= skip
-            content = content[skip:]
-        if channel == ERROR and content:
-            raise CommandError(f"port {port}: {content.decode(errors='replace').strip()}")
-        if channel == DATA and content:
-            writer.write(content)
-            await writer.drain()
+        if isinstance(message.data, Exception):
+            raise CommandError(f"port {port}: {message.data}")
+        for event in spdy.receive(message.data):
+            match event:
+                case DataReceived() if event.stream == DATA:
+                    writer.write(event.data)
+                    await writer.drain()
+                    if event.ended:
+                        return
+                case DataReceived() if event.data:
+                    raise CommandError(f"port {port}: {event.data.decode(errors='replace').strip()}")
+                case StreamReset() if event.stream == DATA:
+                    return
+                case PingReceived():
+                    await socket.send_bytes(event.frame)
