@@ -28,7 +28,7 @@ IMAGES_SECONDS = 60.0
 
 VOLUME_REFRESH = BackgroundWork(
     "volume-refresh",
-    "the files and tokens in a pod's volumes are not updated",
+    "the files or the token in a pod's volume are not updated",
     "restore the object that the cause names, or delete the pod",
     expiry_seconds=60,
 )
@@ -124,20 +124,23 @@ class Housekeeping:
         pod = pod_state.pod()
         if is_terminal(pod) or pod_state.observed.is_ending(pod):
             return
+        obj = select_desired_volumes(pod, pod_state.object(), pod_state.observed.containers)
+        eviction_reason = ""
         try:
-            obj = select_desired_volumes(pod, pod_state.object(), pod_state.observed.containers)
-            await self._volume_manager.prepare_volumes(pod, obj)
-            eviction_reason = await self._volume_manager.check_volume_limits(pod, obj)
-            eviction_reason = eviction_reason or await check_storage_limits(
-                pod, pod_state.observed, self._runtime, self._volume_manager
-            )
+            try:
+                await self._volume_manager.prepare_volumes(pod, obj)
+            finally:
+                eviction_reason = await self._volume_manager.check_volume_limits(pod, obj)
+                eviction_reason = eviction_reason or await check_storage_limits(
+                    pod, pod_state.observed, self._runtime, self._volume_manager
+                )
         except RuntimeFailure as failure:
             if pod_state.observed.is_ending(pod_state.pod()):  # Its ConfigMaps may have been deleted with it.
                 return
             log.warning("volumes were not refreshed", pod=pod_state.title, reason=failure.message)
             VOLUME_REFRESH.report_failure(failure.message, subject=pod_state.title)
-            return
-        VOLUME_REFRESH.report_success(subject=pod_state.title)
+        else:
+            VOLUME_REFRESH.report_success(subject=pod_state.title)
         if eviction_reason and not pod_state.static:  # A static pod is not evicted, because nothing would replace it.
             self._evict(pod_state, TerminationVerdict(EVICTED, eviction_reason, GRACE_SECONDS))
 

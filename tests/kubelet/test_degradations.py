@@ -83,6 +83,18 @@ async def test_volumes_that_cannot_be_refreshed_are_reported(monkeypatch):
         await assert_reported_until_repaired(harness, monkeypatch, "volume-refresh")
 
 
+async def test_the_size_limits_of_a_pod_apply_although_one_of_its_volumes_cannot_be_refreshed(monkeypatch):
+    async with KubeletHarness.start() as harness:
+        await harness.start_kubelet(volume_manager=RefreshingVolumeManager())
+        pod = await harness.client.create(PODS, manifest(container()))
+        await asyncio.sleep(5)
+        monkeypatch.setattr(RefreshingVolumeManager, "prepare_volumes", fail)
+        monkeypatch.setattr(RefreshingVolumeManager, "check_volume_limits", lambda *_: asyncio.sleep(0, "too large"))
+        await asyncio.sleep(50)
+        status = (await harness.client.get(PODS, pod["metadata"]["name"], "default"))["status"]
+        assert (status["reason"], status["message"]) == ("Evicted", "too large")
+
+
 @pytest.mark.parametrize(
     ("failure", "causes"),
     [(RuntimeFailure("RemoveFailed", CAUSE), {"image-removal": f"a:1: {CAUSE}"}), (ImageInUse(CAUSE), {})],

@@ -119,11 +119,15 @@ class PodVolumes:
         *,
         secrets_on_disk: bool = False,
     ) -> None:
-        """Create all volumes of a pod, or update their files. Raises ``RuntimeFailure``."""
+        """Create all volumes of a pod, or update their files. Raises the ``RuntimeFailure`` of the first that fails.
+
+        The other volumes are prepared all the same, so that a deleted ConfigMap does not let the pod's token expire.
+        """
         if self.mounts is not None and self.mounts.csi is not None:
             self.mounts.csi.drivers.open()  # A driver outside a pod may have created the directory for its socket.
         volume_access = read_volume_access(spec)
         self._metrics.add_desired_volumes(pod.uid, spec.get("volumes") or ())
+        failures: list[tuple[str, RuntimeFailure | OSError]] = []
         for volume in spec.get("volumes") or ():
             started_at, plugin = read_clock(), ""
             try:
@@ -138,9 +142,13 @@ class PodVolumes:
                     plugin = await self._prepare_volume(pod, volume, placement, volume_access)
             except (RuntimeFailure, OSError) as failure:
                 self._metrics.record_mount(pod.uid, volume["name"], read_clock() - started_at, succeeded=False)
-                raise build_mount_error(volume["name"], failure) from failure
+                failures.append((volume["name"], failure))
+                continue
             seconds = read_clock() - started_at
             self._metrics.record_mount(pod.uid, volume["name"], seconds, succeeded=True, plugin=plugin)
+        if failures:
+            name, cause = failures[0]
+            raise build_mount_error(name, cause) from cause
         if self.mounts is not None:
             await self.mounts.links.add_pod(pod.uid, self._list_link_targets(pod, spec))
 

@@ -140,6 +140,14 @@ async def test_a_directory_is_not_mounted_without_the_protection_that_it_asks_fo
         await node.prepare(CLAIM)
 
 
+async def test_a_volume_that_fails_does_not_keep_the_later_volumes_from_being_updated(node):
+    await node.client.create(SECRETS, {"metadata": {"name": "s", "namespace": "default"}, "data": {"key": "eA=="}})
+    missing = [{"name": name, "configMap": {"name": name}} for name in ("first", "second")]
+    with pytest.raises(RuntimeFailure, match='for volume "first"'):
+        await node.prepare(*missing, {"name": "keys", "secret": {"secretName": "s"}})
+    assert (await node.find_path("keys") / "key").read_text() == "x"
+
+
 def test_ro_is_named_where_the_runtime_cannot_enforce_it():
     [warning] = describe_ignored_options({"data": ["ro"]}, select_support(own_network=False, confined=False))
     assert warning.endswith("no effect: ro")
