@@ -140,6 +140,8 @@ async def send_to_pod(socket: Any, spdy: SpdyConnection, reader: asyncio.StreamR
 
 
 async def receive_from_pod(socket: Any, spdy: SpdyConnection, writer: asyncio.StreamWriter, port: int) -> None:
+    """Forward the pod's data until both streams have ended. A server may report an error after the end of the data."""
+    open_streams = {ERROR, DATA}
     async for message in socket:
         if isinstance(message.data, Exception):
             raise CommandError(f"port {port}: {message.data}")
@@ -148,11 +150,13 @@ async def receive_from_pod(socket: Any, spdy: SpdyConnection, writer: asyncio.St
                 case DataReceived() if event.stream == DATA:
                     writer.write(event.data)
                     await writer.drain()
-                    if event.ended:
-                        return
                 case DataReceived() if event.data:
                     raise CommandError(f"port {port}: {event.data.decode(errors='replace').strip()}")
-                case StreamReset() if event.stream == DATA:
-                    return
                 case PingReceived():
                     await socket.send_bytes(event.frame)
+            if isinstance(event, StreamReset) or (isinstance(event, DataReceived) and event.ended):
+                open_streams.discard(event.stream)
+        if DATA not in open_streams:
+            writer.close()
+        if not open_streams:
+            return

@@ -4,12 +4,16 @@ import socket
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import aclosing
+from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.verb.containers.port_forward import PortMapping, parse_port_mapping
+from orchestrator.cli.verb.containers.port_forward import DATA, ERROR, PortMapping, parse_port_mapping, receive_from_pod
+from orchestrator.http.spdy import SpdyConnection
 from podium import Cluster
 from tests.cli.resources import PODS, SERVICES
 from tests.controllers.manifests import build_pod
@@ -44,6 +48,21 @@ def test_an_unknown_port_is_refused() -> None:
         parse_port_mapping("81", SERVICES, SERVICE, POD)
     with pytest.raises(CommandError, match="found 'x:nope'"):
         parse_port_mapping("x:nope", PODS, POD, POD)
+
+
+async def test_an_error_after_the_end_of_the_data_is_reported():
+    """The streaming server of Kubernetes sends them in this order."""
+    writer, server = Mock(drain=AsyncMock()), SpdyConnection()
+
+    async def iter_messages():
+        yield SimpleNamespace(data=server.data_frame(DATA, b"ab", last=True))
+        assert writer.close.called
+        yield SimpleNamespace(data=server.data_frame(ERROR, b"refused"))
+
+    with pytest.raises(CommandError, match="port 80: refused"):
+        async with aclosing(iter_messages()) as messages:
+            await receive_from_pod(messages, SpdyConnection(), writer, 80)
+    writer.write.assert_called_once_with(b"ab")
 
 
 @pytest.fixture(scope="module")
