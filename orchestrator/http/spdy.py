@@ -21,6 +21,9 @@ MAX_HEADER_BLOCK_BYTES = 16 * 1024
 MAX_HEADERS = 256
 FRAME_OVERHEAD_BYTES = 128
 """The memory that a buffered frame takes besides its data. Limits count it, so that tiny frames cannot evade them."""
+PORT_FORWARD = "portforward.k8s.io"
+PORT_FORWARD_TUNNEL = f"SPDY/3.1+{PORT_FORWARD}"
+"""The subprotocol of a WebSocket that carries port-forward over SPDY."""
 
 _DICTIONARY_NAMES = (
     "options head post put delete trace accept accept-charset accept-encoding accept-language accept-ranges age allow "
@@ -177,3 +180,8 @@ def _read_prefixed_string(text: bytes, offset: int) -> tuple[str, int]:
 
 def _build_control_frame(kind: int, flags: int, payload: bytes) -> bytes:
     return struct.pack(">HH", 0x8000 | VERSION, kind) + bytes((flags,)) + len(payload).to_bytes(3, "big") + payload
+
+
+def build_port_stream_headers(port: int) -> list[dict[str, str]]:
+    """The headers of the error stream and the data stream of the only connection in a port-forward session."""
+    return [{"streamtype": name, "port": str(port), "requestid": "0"} for name in ("error", "data")]

@@ -17,6 +17,8 @@ from orchestrator.apiserver.streaming.upgraded import UPGRADE_REQUIRED, Upgraded
 from orchestrator.client.nodes.sessions import OpenPort, SessionFinished
 from orchestrator.http.spdy import (
     FRAME_OVERHEAD_BYTES,
+    PORT_FORWARD,
+    PORT_FORWARD_TUNNEL,
     DataReceived,
     GoAwayReceived,
     PingReceived,
@@ -26,9 +28,7 @@ from orchestrator.http.spdy import (
     StreamReset,
 )
 
-PORT_FORWARD = "portforward.k8s.io"
-TUNNEL = f"SPDY/3.1+{PORT_FORWARD}"
-PROTOCOLS = (TUNNEL, "v4.channel.k8s.io")
+PROTOCOLS = (PORT_FORWARD_TUNNEL, "v4.channel.k8s.io")
 MAX_MESSAGE_BYTES = 4 * 1024 * 1024
 MAX_CONNECTIONS = 1000
 """Maximum number of concurrent connections in one port-forward."""
@@ -59,7 +59,7 @@ async def stream_port_forward(
     await socket.prepare(request)
     forwarder = (
         SpdyPortForwarder(actor, located, socket)
-        if socket.ws_protocol == TUNNEL
+        if socket.ws_protocol == PORT_FORWARD_TUNNEL
         else ChannelPortForwarder(actor, located, socket)
     )
     try:

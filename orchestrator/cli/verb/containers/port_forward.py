@@ -19,10 +19,16 @@ from orchestrator.cli.remote import pods as of_pods
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.http.spdy import DataReceived, PingReceived, SpdyConnection, StreamReset
+from orchestrator.http.spdy import (
+    PORT_FORWARD_TUNNEL,
+    DataReceived,
+    PingReceived,
+    SpdyConnection,
+    StreamReset,
+    build_port_stream_headers,
+)
 
 Object = dict[str, Any]
-TUNNEL = "SPDY/3.1+portforward.k8s.io"
 ERROR, DATA = 1, 3
 """The numbers of a connection's two streams."""
 CHUNK_BYTES = 64 * 1024
@@ -123,9 +129,11 @@ async def forward_connection(
     from orchestrator.cli.remote.sockets import open_websocket
 
     query, spdy = [("ports", str(port))], SpdyConnection()
-    async with open_websocket(session.connection, path, query, (TUNNEL,)) as socket, RequestTasks(OSError) as tasks:
-        for stream, kind in (ERROR, "error"), (DATA, "data"):
-            headers = {"streamtype": kind, "port": str(port), "requestid": "0"}
+    async with (
+        open_websocket(session.connection, path, query, (PORT_FORWARD_TUNNEL,)) as socket,
+        RequestTasks(OSError) as tasks,
+    ):
+        for stream, headers in zip((ERROR, DATA), build_port_stream_headers(port), strict=True):
             await socket.send_bytes(spdy.syn_stream_frame(stream, headers))
         tasks.start(send_to_pod(socket, spdy, reader), f"to {port}")
         await receive_from_pod(socket, spdy, writer, port)

@@ -21,6 +21,7 @@ from actors.patterns.tasks import BackgroundTasks, RequestTasks
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import MachineUsage
 from orchestrator.health import BackgroundWork
+from orchestrator.http.spdy import PORT_FORWARD, build_port_stream_headers
 from orchestrator.kubelet.runtime import pod_cgroup
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri import (
@@ -43,9 +44,7 @@ from orchestrator.kubelet.runtime.cri.specification import (
     TTY,
 )
 from orchestrator.kubelet.runtime.cri.streaming import (
-    PORT_PROTOCOL,
     open_session,
-    port_stream_headers,
     program_stream_headers,
 )
 from orchestrator.kubelet.runtime.cri.support import SUPPORT, support_for_features
@@ -566,7 +565,7 @@ class CriRuntime:
     async def open_localhost(self, pod_uid: str, port: int) -> Session:
         request = api.PortForward(pod_sandbox_id=await self._ready_sandbox_id(pod_uid), port=[port])
         url = (await self._connected_client.call("PortForward", request, api.Url, reason="PortForwardFailed")).url
-        return await open_session(url, port_stream_headers(port), PORT_PROTOCOL)
+        return await open_session(url, build_port_stream_headers(port), PORT_FORWARD)
 
     async def _ready_sandbox_id(self, pod_uid: str) -> str:
         for sandbox in await self._runtime_view.list_sandboxes(pod_uid):

@@ -14,7 +14,6 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.pki.client_context import create_client_context
 
 PROTOCOL = "v4.channel.k8s.io"
-PORT_PROTOCOL = "portforward.k8s.io"
 CONNECT_SECONDS = 10.0
 READ_BYTES = 64 * 1024
 CHANNELS = {"stdout": 1, "data": 1, "stderr": 2}
@@ -154,7 +153,3 @@ def program_stream_headers(*, tty: bool, stdin: bool) -> list[dict[str, str]]:
     """The headers of the streams for a program. A terminal has no separate error output."""
     names = ["error", *(["stdin"] if stdin else []), "stdout", *(["resize"] if tty else ["stderr"])]
     return [{"streamtype": name} for name in names]
-
-
-def port_stream_headers(port: int) -> list[dict[str, str]]:
-    return [{"streamtype": name, "port": str(port), "requestid": "0"} for name in ("error", "data")]
