@@ -125,22 +125,24 @@ class Housekeeping:
         if is_terminal(pod) or pod_state.observed.is_ending(pod):
             return
         obj = select_desired_volumes(pod, pod_state.object(), pod_state.observed.containers)
-        eviction_reason = ""
+        failures, eviction_reason = [], ""
         try:
-            try:
-                await self._volume_manager.prepare_volumes(pod, obj)
-            finally:
-                eviction_reason = await self._volume_manager.check_volume_limits(pod, obj)
-                eviction_reason = eviction_reason or await check_storage_limits(
-                    pod, pod_state.observed, self._runtime, self._volume_manager
-                )
+            await self._volume_manager.prepare_volumes(pod, obj)
         except RuntimeFailure as failure:
-            if pod_state.observed.is_ending(pod_state.pod()):  # Its ConfigMaps may have been deleted with it.
-                return
-            log.warning("volumes were not refreshed", pod=pod_state.title, reason=failure.message)
-            VOLUME_REFRESH.report_failure(failure.message, subject=pod_state.title)
-        else:
+            failures.append(failure.message)
+        try:
+            eviction_reason = await self._volume_manager.check_volume_limits(pod, obj) or await check_storage_limits(
+                pod, pod_state.observed, self._runtime, self._volume_manager
+            )
+        except RuntimeFailure as failure:
+            failures.append(failure.message)
+        if not failures:
             VOLUME_REFRESH.report_success(subject=pod_state.title)
+        elif pod_state.observed.is_ending(pod_state.pod()):  # Its ConfigMaps may have been deleted with it.
+            return
+        else:
+            log.warning("volumes were not refreshed", pod=pod_state.title, reason=failures[0])
+            VOLUME_REFRESH.report_failure(failures[0], subject=pod_state.title)
         if eviction_reason and not pod_state.static:  # A static pod is not evicted, because nothing would replace it.
             self._evict(pod_state, TerminationVerdict(EVICTED, eviction_reason, GRACE_SECONDS))
 

@@ -83,6 +83,19 @@ async def test_volumes_that_cannot_be_refreshed_are_reported(monkeypatch):
         await assert_reported_until_repaired(harness, monkeypatch, "volume-refresh")
 
 
+async def test_a_failed_check_of_size_limits_does_not_hide_the_failure_of_a_volume(monkeypatch):
+    async def fail_to_measure(*_):
+        raise RuntimeFailure("Failed", "the volume cannot be measured")
+
+    async with KubeletHarness.start() as harness:
+        await harness.start_kubelet(volume_manager=RefreshingVolumeManager())
+        await harness.client.create(PODS, manifest(container()))
+        await asyncio.sleep(5)
+        monkeypatch.setattr(RefreshingVolumeManager, "prepare_volumes", fail)
+        monkeypatch.setattr(RefreshingVolumeManager, "check_volume_limits", fail_to_measure)
+        await assert_reported_until_repaired(harness, monkeypatch, "volume-refresh")
+
+
 async def test_the_size_limits_of_a_pod_apply_although_one_of_its_volumes_cannot_be_refreshed(monkeypatch):
     async with KubeletHarness.start() as harness:
         await harness.start_kubelet(volume_manager=RefreshingVolumeManager())
