@@ -25,7 +25,7 @@ TRUE: ConditionState = ("True", "", "")
 
 
 def build_pod_conditions(pod: Pod, observed: ObservedPod, phase: str, now: float) -> list[Object]:
-    """All conditions of the pod. The transition time changes only with the status."""
+    """All conditions of the pod. A transition time changes only with the status or with the sandbox."""
     before: dict[str, Object] = {condition["type"]: condition for condition in pod.status.get("conditions") or ()}
     containers = _containers_ready_condition(pod, observed, phase)
     states = (
@@ -41,6 +41,9 @@ def build_pod_conditions(pod: Pod, observed: ObservedPod, phase: str, now: float
         _make_condition(kind, state, before.get(kind), timestamp, generation)
         for kind, state in zip(OWNED_CONDITIONS, states, strict=True)
     ]
+    if observed.sandbox is not None and observed.sandbox.ready:
+        # A sandbox can be replaced between two reports, so that the condition is never written as false.
+        result[0]["lastTransitionTime"] = max(result[0]["lastTransitionTime"], rfc3339(observed.sandbox.created_at))
     if may_restart_all_containers(pod):
         state = _restarting_condition(pod, observed, phase)
         result.append(_make_condition(RESTARTING, state, before.get(RESTARTING), timestamp, generation))

@@ -12,7 +12,7 @@ from orchestrator.kubelet.pods.pod import Pod, Resources
 from orchestrator.kubelet.pods.resize import ResizeState
 from orchestrator.kubelet.probes.schedule import initial_probing_state
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
-from tests.kubelet.pod_builders import NOW, container, deleted, exited, manifest, observed, pod, running, view
+from tests.kubelet.pod_builders import NOW, SANDBOX, container, deleted, exited, manifest, observed, pod, running, view
 
 HOST = HostInfo("192.0.2.1", "simulated")
 
@@ -76,6 +76,16 @@ def test_a_transition_time_changes_only_with_the_status_of_its_condition() -> No
     unready = compute_status(view(obj), observed(exited()), NOW + 100)
     assert find_condition(unready, "Ready")["lastTransitionTime"] == "2027-01-15T08:01:40Z"
     assert find_condition(unready, "PodScheduled")["lastTransitionTime"] == "2027-01-15T08:00:00Z"
+
+
+def test_a_sandbox_that_was_replaced_between_two_reports_has_a_new_transition_time() -> None:
+    obj = manifest()
+    obj["status"] = compute_status(view(obj), observed(running()))
+    replaced = observed(running(attempt=1), sandbox=replace(SANDBOX, attempt=1, created_at=NOW + 90))
+    for now in (NOW + 100, NOW + 200):
+        obj["status"] = compute_status(view(obj), replaced, now)
+        condition = find_condition(obj["status"], "PodReadyToStartContainers")
+        assert (condition["status"], condition["lastTransitionTime"]) == ("True", "2027-01-15T08:01:30Z")
 
 
 def test_a_container_in_its_back_off_is_waiting_and_its_exit_is_the_last_state() -> None:
