@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from actors.clock import Clock, Handle
+from actors.delays import align_delay
 
 MIN_JUMP_SECONDS = 2.0
 """A smaller step of the wall clock is ignored."""
@@ -92,5 +93,5 @@ class ClockJumpMonitor:
         return self._first_seen.setdefault(timestamp, self.monotonic()) + self._offset
 
     def _poll(self) -> None:
-        self._poll_timer = self.call_later(POLL_SECONDS, self._poll)
+        self._poll_timer = self.call_later(align_delay(self.monotonic(), POLL_SECONDS), self._poll)
         self.time()

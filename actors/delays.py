@@ -1,4 +1,4 @@
-"""Delays that grow with each attempt, up to a limit."""
+"""Computes the delays of retries and of periodic checks."""
 
 from __future__ import annotations
 
@@ -17,3 +17,11 @@ def compute_delay(first: float, last: float, steps: int, factor: float = 2.0) ->
 def iterate_delays(first: float, last: float) -> Iterator[float]:
     """An endless series of delays that double from ``first`` until they reach ``last``."""
     return (compute_delay(first, last, steps) for steps in count())
+
+
+def align_delay(now: float, seconds: float) -> float:
+    """A delay of about ``seconds`` that ends at a whole second of the clock. A delay below one second stays as it is.
+
+    An idle process spends most of its CPU time on waking up, so its periodic checks should wake it together.
+    """
+    return seconds if seconds < 1 else round(now + seconds) - now

@@ -10,6 +10,7 @@ from typing import Any, assert_never
 import msgspec
 
 from actors import Actor, ActorError, Ask, Ref, Tell
+from actors.delays import align_delay
 from actors.remoting.errors import ConnectionViolation
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
@@ -110,7 +111,7 @@ class KeyRenewer(Actor):
             case CheckKeys():
                 if time.monotonic() - self._checked_at >= CHECK_SECONDS / 2:  # Virtual time passes much faster.
                     await self._check_keys()
-                self.context.send_after(CHECK_SECONDS, CheckKeys())
+                self.context.send_after(align_delay(self.context.clock.monotonic(), CHECK_SECONDS), CheckKeys())
             case OfferKeyring(keyring=encoded):
                 await self.context.blocking(self._merge_keyring, msgspec.json.decode(encoded, type=Keyring))
                 await self._check_keys()
@@ -164,7 +165,7 @@ class KeyRenewer(Actor):
                 DISTRIBUTION.report_failure("; ".join(problems))
             else:
                 DISTRIBUTION.report_success()
-            await self.context.clock.sleep(CHECK_SECONDS)
+            await self.context.clock.sleep(align_delay(self.context.clock.monotonic(), CHECK_SECONDS))
 
     async def _offer_keyring(self, member: int) -> str:
         """Returns why the member has not confirmed the keyring, or "" if it has."""

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from actors import Actor, Ask, Ref, System, Tell
+from actors.delays import align_delay
 from orchestrator.cluster.degradation import DegradationsByName, flatten_degradations
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.daemon import datadir
@@ -89,7 +90,7 @@ class HealthPublisher(Actor):
         if (record := datadir.read_record(self._data_dir)) is not None and record.degradations != degradations:
             with suppress(OSError):  # The next check tries again.
                 datadir.write_record(self._data_dir, replace(record, degradations=degradations))
-        self.context.send_after(CHECK_SECONDS, CheckHealth())
+        self.context.send_after(align_delay(self.context.clock.monotonic(), CHECK_SECONDS), CheckHealth())
         return None
 
     def _log_changes(self, by_name: DegradationsByName) -> None:

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
 from actors import Actor, ActorError, Ref, Tell
+from actors.delays import align_delay
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.client.nodes.incarnation import ROLLBACK
 from orchestrator.client.nodes.joining import list_ca_hashes
@@ -236,6 +237,6 @@ class SuccessionWatcher(Actor):
             has_majority = bool((await self._store.ask(StoreStatus())).leader)
         refusal = await asyncio.to_thread(self._check.find_refusal, connected, has_majority=has_majority)
         if refusal is None:
-            self.context.send_after(CHECK_SECONDS, _CheckPeers())
+            self.context.send_after(align_delay(self.context.clock.monotonic(), CHECK_SECONDS), _CheckPeers())
         else:
             self._stop_daemon(refusal)

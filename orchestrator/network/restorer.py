@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import NamedTuple, Protocol
 
 from actors import Actor, Exit, Tell
+from actors.delays import align_delay
 from orchestrator.health import BackgroundWork, report_missed_events
 from orchestrator.network.proxy.errors import RulesError
 
@@ -70,7 +71,7 @@ class KernelRestorer(Actor):
         elif is_pass_due or not self._has_baseline:
             await self._compare_with_kernel()
         if not has_changed and not is_pass_due:
-            self.context.send_after(CHECK_SECONDS, CheckKernel())
+            self.context.send_after(align_delay(self.context.clock.monotonic(), CHECK_SECONDS), CheckKernel())
             return
         results = [await _run_step(step) for step in self._list_steps()]
         self._next_pass_at = now + MAX_PASS_SECONDS if all(results) else now

@@ -15,7 +15,7 @@ from pathlib import Path
 import msgspec
 
 from actors import Actor, Ask, Tell
-from actors.delays import compute_delay
+from actors.delays import align_delay, compute_delay
 from orchestrator.api.files.manifests import InvalidManifest, Manifest
 from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.apimachinery import errors
@@ -115,7 +115,7 @@ class ManifestApplier(Actor):
             self._published = problems
             self._publish(problems)
         if isinstance(message, ScanManifests):
-            self.context.send_after(SCAN_SECONDS, ScanManifests())
+            self.context.send_after(align_delay(self.context.clock.monotonic(), SCAN_SECONDS), ScanManifests())
 
     async def _apply_changes(self, *, wait_until_stable: bool) -> None:
         """``wait_until_stable`` skips files that have changed since the last scan, which may be half written."""

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, TypeVar, assert_never
 
 from actors import Actor, AskTimeout, Exit, Ref, Refused
+from actors.delays import align_delay
 from orchestrator.health import BackgroundWork
 from orchestrator.store.archive.blocks import BlockCodec, decode_changes
 from orchestrator.store.archive.files import ArchiveFiles, ArchiveTooSmall, NotRecorded
@@ -39,6 +40,8 @@ from orchestrator.store.protocol import (
 
 POLL_SECONDS = 0.25
 """How often the recorder asks for changes. The store keeps its last thousand changes uncompressed."""
+IDLE_POLL_SECONDS = 1.0
+"""The interval after a poll that has found no new revision."""
 MIN_CHANGES = 256
 """Fewer small changes than this are fetched only after ``FLUSH_SECONDS``, so that an idle cluster hardly writes."""
 FLUSH_SECONDS = 240.0
@@ -82,6 +85,7 @@ class HistoryRecorder(Actor):
         self._files = ArchiveFiles(folder, retention)
         """``start`` replaces this value when it has read the keys. ``stop`` also runs if the keys cannot be read."""
         self._through = 0
+        self._store_revision = 0
         self._fetched_at = float("-inf")
         # One thread at a time may use the files, even if the task that waited for it has ended.
         self._files_lock, self._thread_lock = asyncio.Lock(), threading.Lock()
@@ -128,7 +132,7 @@ class HistoryRecorder(Actor):
         clock = self.context.clock
         resumed = False
         while not self._disabled_reason:
-            due = clock.monotonic() - self._fetched_at >= FLUSH_SECONDS
+            due, last_revision = clock.monotonic() - self._fetched_at >= FLUSH_SECONDS, self._store_revision
             try:
                 async with self._fetching:
                     if not resumed:
@@ -146,7 +150,8 @@ class HistoryRecorder(Actor):
             else:
                 RECORDING.report_success()
                 if not more:
-                    await clock.sleep(POLL_SECONDS)
+                    is_idle = self._store_revision == last_revision
+                    await clock.sleep(align_delay(clock.monotonic(), IDLE_POLL_SECONDS) if is_idle else POLL_SECONDS)
 
     def _disable_recording(self, reason: str) -> None:
         self._disabled_reason = reason
@@ -205,7 +210,7 @@ class HistoryRecorder(Actor):
                 raise
             await self._skip_to_revision((await self._ask_store(StoreStatus())).revision)
             return True
-        now = self._now_milliseconds()
+        now, self._store_revision = self._now_milliseconds(), reply.revision
         has_changes = reply.through > self._through
         if has_changes:
             await self._run_on_files(self._files.append, reply.encoded, reply.through, now)

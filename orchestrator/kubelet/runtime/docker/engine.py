@@ -31,7 +31,7 @@ REQUEST_SECONDS = 120.0
 """Timeout of a request that does not stream, like ``runtimeRequestTimeout`` of the Kubernetes kubelet."""
 WAIT_SECONDS = 60.0
 """Timeout of one request that waits for the exit of a container."""
-PODMAN_WAIT_INTERVAL = "500ms"
+PODMAN_WAIT_INTERVAL = "2s"
 """How often Podman checks whether the container of such a request has exited."""
 HEALTH_CHECK_SECONDS = 10.0
 """Timeout of a health check. An engine with a deadlock still answers pings, but not questions about its networks."""

@@ -19,6 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from actors import Actor
+from actors.delays import align_delay
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime.docker.address import UNIX_SCHEME, EngineAddress, probe_socket, uses_default_socket
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, request_json, translate_engine_errors
@@ -153,7 +154,7 @@ class PodmanKeeper(Actor):
 
     async def _keep_running(self, service: PodmanService) -> None:
         while True:
-            await self.context.clock.sleep(CHECK_SECONDS)
+            await self.context.clock.sleep(align_delay(self.context.clock.monotonic(), CHECK_SECONDS))
             try:
                 if not service.is_running():
                     await asyncio.to_thread(service.ensure_running)
