@@ -6,7 +6,10 @@ The functions import Podium themselves, because imports are a part of what is co
 from __future__ import annotations
 
 import io
+import os
 import random
+import subprocess
+import sys
 import tempfile
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext, redirect_stdout
@@ -69,6 +72,32 @@ def run_first_test(measured: Measured) -> None:
 def run_later_test(measured: Measured) -> None:
     run_first_test(nullcontext)
     run_first_test(measured)
+
+
+def run_get_command(measured: Measured) -> None:
+    from orchestrator.cli.main import main
+
+    command = [sys.executable, "-m", "orchestrator.cli.main", "test", "--", "sh", "-c", 'echo "$KUBECONFIG"; cat']
+    with tempfile.TemporaryDirectory() as home:
+        os.environ["HOME"] = home
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as server:
+            assert server.stdout is not None
+            os.environ["KUBECONFIG"] = server.stdout.readline().strip()
+            with measured(), redirect_stdout(io.StringIO()):
+                assert main(["get", "services"]) == 0
+
+
+def pass_idle_hour(measured: Measured) -> None:
+    from podium import Cluster
+
+    async def run_cluster() -> None:
+        async with Cluster(nodes=3) as cluster:
+            await cluster.apply(WEB)
+            await cluster.wait("deployment/web", "Available")
+            with measured():
+                await cluster.advance(hours=1)
+
+    run_deterministically(run_cluster())
 
 
 def build_workload(kind: str, number: int) -> dict[str, Any]:
@@ -205,11 +234,12 @@ def ask_with_model(measured: Measured) -> None:
     ask_with_value(Order(number=1, items=["tea", "cake"]), measured)
 
 
-IMPORT_WORKLOADS = {"daemon-imports": import_daemon, "first-test": run_first_test}
+IMPORT_WORKLOADS = {"daemon-imports": import_daemon, "first-test": run_first_test, "get-command": run_get_command}
 """Their calls depend on whether bytecode is cached, so their budget counts modules."""
 WORKLOADS: dict[str, Callable[[Measured], None]] = {
     **IMPORT_WORKLOADS,
     "later-test": run_later_test,
+    "idle-hour": pass_idle_hour,
     "deployments": partial(roll_out_workloads, "Deployment"),
     "jobs": partial(roll_out_workloads, "Job"),
     "statefulsets": partial(roll_out_workloads, "StatefulSet"),

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import resource
 import signal
 import ssl
 import sys
@@ -17,10 +16,8 @@ import pytest
 
 from tests.cli.podium_cli import WEB, PodiumCli
 from tests.embedding.manifests import define_kind_with_object
-from tests.support.pace import measure_slowdown
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
-START_MILLISECONDS = 250
 
 
 @pytest.fixture(scope="module")
@@ -147,17 +144,6 @@ def test_a_description_has_the_events(podium: PodiumCli, web: str) -> None:
 def test_a_field_is_explained(podium: PodiumCli) -> None:
     assert "FIELD: replicas <integer>" in podium.says("explain", "deploy.spec.replicas")
     assert "has no field 'nope'" in podium.refuses("explain", "deploy.spec.nope")
-
-
-def test_a_get_takes_little_cpu_time(podium: PodiumCli, web: str) -> None:
-    """The best of five runs in CPU time."""
-    cpu_seconds = []
-    for _ in range(5):
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        podium.says("get", "pods")
-        after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        cpu_seconds.append(after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)
-    assert min(cpu_seconds) * 1000 < START_MILLISECONDS * measure_slowdown()
 
 
 def test_ui_prints_a_link_that_works_once(podium: PodiumCli) -> None:

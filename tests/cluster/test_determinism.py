@@ -6,7 +6,6 @@ import asyncio
 import os
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
@@ -14,24 +13,20 @@ import pytest
 from orchestrator.embedding import Cluster
 from orchestrator.testing import Recording
 from tests.cluster.objects import deployment, is_rolled_out, service
-from tests.support.pace import measure_slowdown
 
 PROGRAM = Path(__file__).with_name("story.py")
 HOUR = 3600.0
-MAX_CPU_SECONDS = 2.5
-"""Limit for an hour with the heartbeats of three nodes. An idle machine needs less than one second."""
 
 
 @pytest.mark.nightly
 @pytest.mark.slow
-async def test_an_hour_of_a_cluster_takes_little_cpu_time() -> None:
+async def test_a_deployment_stays_rolled_out_for_an_idle_hour() -> None:
     async with Cluster(nodes=3, seed=1) as cluster:
         await cluster.apply(deployment())
         await cluster.wait("deployment/web", is_rolled_out, timeout=5.0)
-        began, before = cluster.system.clock.time(), time.process_time()
+        began = cluster.system.clock.time()
         await cluster.pause(HOUR)
         assert cluster.system.clock.time() - began == pytest.approx(HOUR)
-        assert time.process_time() - before < MAX_CPU_SECONDS * measure_slowdown()
         assert is_rolled_out(await cluster.find("deployment/web"))
 
 

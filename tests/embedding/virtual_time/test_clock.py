@@ -64,13 +64,12 @@ async def test_a_cancelled_timer_does_not_fire_and_is_removed() -> None:
     assert clock.jumps == 1
 
 
-async def test_a_day_of_a_cluster_takes_little_real_time() -> None:
+async def test_a_cluster_advances_by_hours() -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
-        began, clock = time.process_time(), cluster.system.clock
+        clock = cluster.system.clock
         before = clock.time()
         await cluster.advance(hours=2)
         assert clock.time() - before == pytest.approx(7200.0)
-        assert time.process_time() - began < 5.0 * measure_slowdown()
 
 
 async def test_requests_do_not_advance_the_time_of_a_served_cluster() -> None:
