@@ -547,6 +547,10 @@ class ChangesSinceReply(msgspec.Struct, frozen=True, array_like=True):
     """MessagePack of the list of ``CommittedChange``."""
 
 
+class ChangesAvailable(Tell, wire_name="orchestrator.store.protocol.ChangesAvailable"):
+    """A ``GetChangesSince`` that had no changes would have some now."""
+
+
 class GetChangesSince(Ask[ChangesSinceReply], wire_name="orchestrator.store.protocol.Since"):
     """The first changes after ``revision``, some hundred at most. Raises ``Refused`` as ``Watch`` does.
 
@@ -555,6 +559,8 @@ class GetChangesSince(Ask[ChangesSinceReply], wire_name="orchestrator.store.prot
 
     revision: int
     least: int = 0
+    notify: Ref[ChangesAvailable] | None = None
+    """Is told once when there are enough changes. The store remembers only the last such request, until it stops."""
 
 
 class StatusReply(msgspec.Struct, frozen=True, array_like=True):

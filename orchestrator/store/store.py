@@ -25,7 +25,7 @@ from orchestrator.store.local_access import KeyReader, LocalAccess
 from orchestrator.store.log.deferring_log import DeferringLog
 from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
-from orchestrator.store.mvcc.changes_since import read_changes_since
+from orchestrator.store.mvcc.changes_since import ChangeNotifier, read_changes_since
 from orchestrator.store.mvcc.interned import intern_changes
 from orchestrator.store.mvcc.machine import ApplyResult, StateMachine, error_code_for
 from orchestrator.store.mvcc.reading import (
@@ -167,6 +167,7 @@ class Store(Actor):
         self._compactions = self._compaction_revision = 0
         self._name = member
         self._watches = WatchRegistry(send_to_mailbox, self._schedule_resend, stamps)
+        self._change_notifier = ChangeNotifier()
         self._wake = asyncio.Event()
         self._undecodable_count = 0
         self._snapshot: asyncio.Task[None] | None = None
@@ -287,6 +288,7 @@ class Store(Actor):
             case GetKeyChanges() | GetChangesUntil():
                 return read_recent_changes(self._replica.machine, message)
             case GetChangesSince():
+                self._change_notifier.remember_query(message)
                 return self._handle_read(message)
             case Down(ref=ref):
                 self._watches.close_subscriber(ref)
@@ -343,6 +345,7 @@ class Store(Actor):
                 if self._replica.is_restoring and self._snapshot is not None:
                     await asyncio.wait([self._snapshot])
                 busy = await self._member.process_ready()
+                self._change_notifier.notify_if_due(self._state_machine)
                 self._schedule_lease_expiry()
                 await self._run_maintenance()
 

@@ -24,6 +24,7 @@ from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.errors import LogError, UnknownFormat
 from orchestrator.store.log.encryption import load_keys
 from orchestrator.store.protocol import (
+    ChangesAvailable,
     ChangesSinceReply,
     CommittedChange,
     Get,
@@ -38,10 +39,8 @@ from orchestrator.store.protocol import (
     StoreStatus,
 )
 
-POLL_SECONDS = 0.25
-"""How often the recorder asks for changes. The store keeps its last thousand changes uncompressed."""
-IDLE_POLL_SECONDS = 1.0
-"""The interval after a poll that has found no new revision."""
+POLL_SECONDS = 1.0
+"""The store announces changes. The recorder also asks at this interval, because a restarted store does not know it."""
 MIN_CHANGES = 256
 """Fewer small changes than this are fetched only after ``FLUSH_SECONDS``, so that an idle cluster hardly writes."""
 FLUSH_SECONDS = 240.0
@@ -85,12 +84,12 @@ class HistoryRecorder(Actor):
         self._files = ArchiveFiles(folder, retention)
         """``start`` replaces this value when it has read the keys. ``stop`` also runs if the keys cannot be read."""
         self._through = 0
-        self._store_revision = 0
         self._fetched_at = float("-inf")
         # One thread at a time may use the files, even if the task that waited for it has ended.
         self._files_lock, self._thread_lock = asyncio.Lock(), threading.Lock()
         self._fetching = asyncio.Lock()
         self._ready = asyncio.Event()
+        self._fetch_due = asyncio.Event()
         self._disabled_reason = ""
         """The reason why the recorder cannot record; empty if it can."""
 
@@ -111,8 +110,11 @@ class HistoryRecorder(Actor):
         """Stop without a last fetch: the changes since the last batch are fetched after the next start."""
         await self._run_on_files(self._files.close)
 
-    async def receive(self, message: RecorderRequest) -> Any:
+    async def receive(self, message: RecorderRequest | ChangesAvailable) -> Any:
         match message:
+            case ChangesAvailable():
+                self._fetch_due.set()
+                return None
             case Get():
                 return self.context.later(self._handle_get(message))
             case Range():
@@ -132,14 +134,15 @@ class HistoryRecorder(Actor):
         clock = self.context.clock
         resumed = False
         while not self._disabled_reason:
-            due, last_revision = clock.monotonic() - self._fetched_at >= FLUSH_SECONDS, self._store_revision
+            due = clock.monotonic() - self._fetched_at >= FLUSH_SECONDS
+            self._fetch_due.clear()
             try:
                 async with self._fetching:
                     if not resumed:
                         await self._resume_recording()
                         resumed = True
                         self._ready.set()
-                    more = await self._fetch_changes(0 if due else MIN_CHANGES)
+                    has_fetched = await self._fetch_changes(0 if due else MIN_CHANGES)
             except ArchiveTooSmall as error:
                 self._disable_recording(str(error))
             except (Refused, AskTimeout, sqlite3.Error, OSError) as error:
@@ -149,9 +152,16 @@ class HistoryRecorder(Actor):
                 await clock.sleep(RETRY_SECONDS)
             else:
                 RECORDING.report_success()
-                if not more:
-                    is_idle = self._store_revision == last_revision
-                    await clock.sleep(align_delay(clock.monotonic(), IDLE_POLL_SECONDS) if is_idle else POLL_SECONDS)
+                if not has_fetched:
+                    await self._wait_for_changes()
+
+    async def _wait_for_changes(self) -> None:
+        clock = self.context.clock
+        timer = clock.call_later(align_delay(clock.monotonic(), POLL_SECONDS), self._fetch_due.set)
+        try:
+            await self._fetch_due.wait()
+        finally:
+            timer.cancel()
 
     def _disable_recording(self, reason: str) -> None:
         self._disabled_reason = reason
@@ -202,15 +212,16 @@ class HistoryRecorder(Actor):
         return recorded == [None if change.deleted else change.value for change in changes]
 
     async def _fetch_changes(self, min_revisions: int) -> bool:
-        """Add the next changes if at least ``min_revisions`` revisions are new. Returns whether there are more."""
+        """Add the next changes if at least ``min_revisions`` revisions are new. Returns whether there were any."""
+        query = GetChangesSince(self._through, min_revisions, self.context.ref)
         try:
-            reply: ChangesSinceReply = await self._ask_store(GetChangesSince(self._through, min_revisions))
+            reply: ChangesSinceReply = await self._ask_store(query)
         except Refused as error:
             if error.code != "compacted":
                 raise
             await self._skip_to_revision((await self._ask_store(StoreStatus())).revision)
             return True
-        now, self._store_revision = self._now_milliseconds(), reply.revision
+        now = self._now_milliseconds()
         has_changes = reply.through > self._through
         if has_changes:
             await self._run_on_files(self._files.append, reply.encoded, reply.through, now)
@@ -219,7 +230,7 @@ class HistoryRecorder(Actor):
                 await self._begin_segment(self._through)
         if has_changes or not min_revisions:
             self._fetched_at = self.context.clock.monotonic()
-        return has_changes and reply.through < reply.revision
+        return has_changes
 
     async def _skip_to_revision(self, revision: int) -> None:
         self.context.log.warning("changes are missing in the recorded history", after=self._through, until=revision)

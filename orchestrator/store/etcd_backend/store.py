@@ -51,7 +51,7 @@ from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.transactions import EtcdTxnRunner
 from orchestrator.store.etcd_backend.wire import Message
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
-from orchestrator.store.mvcc.changes_since import read_changes_since
+from orchestrator.store.mvcc.changes_since import ChangeNotifier, read_changes_since
 from orchestrator.store.mvcc.history import ChangeRecord
 from orchestrator.store.mvcc.machine import error_code_for
 from orchestrator.store.mvcc.reading import (
@@ -170,6 +170,7 @@ class EtcdStore(Actor):
         # The revision of the last periodic compaction. The mirror compacts itself earlier if it has too many bytes.
         self._compacted = 0
         self._mirror = EtcdMirror(prefix, key_file, retention)
+        self._change_notifier = ChangeNotifier()
         self._watches = WatchRegistry(send_to_mailbox, self._schedule_stalled_watch_retry, stamps)
         self._barriers: list[asyncio.Future[int]] = []
         self._waiting_gets: list[WaitingGet] = []
@@ -356,6 +357,7 @@ class EtcdStore(Actor):
         records, self._deferred_records = self._deferred_records, []
         if records:
             self._watches.publish(records, self._mirror.machine.revision)
+            self._change_notifier.notify_if_due(self._mirror.machine)
 
     async def _await_read_barrier(self) -> None:
         """Returns when the mirror contains every write that etcd acknowledged before this call."""
@@ -429,6 +431,7 @@ class EtcdStore(Actor):
             await self._await_read_barrier()
         machine = self._mirror.machine
         if isinstance(query, GetChangesSince):
+            self._change_notifier.remember_query(query)
             return read_changes_since(machine, query)
         if isinstance(query, Get):
             return read_keys(machine, query)

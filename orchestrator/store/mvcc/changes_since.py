@@ -6,7 +6,7 @@ import msgspec
 
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.mvcc.reading import check_revision
-from orchestrator.store.protocol import ChangesSinceReply, CommittedChange, GetChangesSince
+from orchestrator.store.protocol import ChangesAvailable, ChangesSinceReply, CommittedChange, GetChangesSince
 
 MAX_CHANGES = 256
 """The limit on changes in one reply. Building a reply takes some 0.5 ms, during which the store does nothing else."""
@@ -21,10 +21,30 @@ def _may_be_compacted_early(machine: StateMachine, revision: int) -> bool:
     return machine.history.count_recent_old_bytes(revision) >= min(MAX_BYTES, machine.quota_bytes // 64 or MAX_BYTES)
 
 
+def _has_enough_changes(machine: StateMachine, query: GetChangesSince) -> bool:
+    return machine.revision - query.revision >= query.least or _may_be_compacted_early(machine, query.revision)
+
+
+class ChangeNotifier:
+    """Tells a reader as soon as enough changes follow its last request, so that it reads them before a compaction."""
+
+    def __init__(self) -> None:
+        self._query: GetChangesSince | None = None
+
+    def remember_query(self, query: GetChangesSince) -> None:
+        if query.notify is not None:
+            self._query = query
+
+    def notify_if_due(self, machine: StateMachine) -> None:
+        if (query := self._query) is not None and query.notify is not None and _has_enough_changes(machine, query):
+            self._query = None
+            query.notify.tell_nowait(ChangesAvailable())
+
+
 def read_changes_since(machine: StateMachine, query: GetChangesSince) -> ChangesSinceReply:
     """The next changes after the query's revision. A transaction is never split. Raises ``RevisionUnavailable``."""
     check_revision(machine, query.revision)
-    if machine.revision - query.revision < query.least and not _may_be_compacted_early(machine, query.revision):
+    if not _has_enough_changes(machine, query):
         return ChangesSinceReply(machine.revision, query.revision, _encode([]))
     changes: list[CommittedChange] = []
     size = 0

@@ -23,7 +23,18 @@ from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.commands import Command, decode_command
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.mvcc.machine import StateMachine
-from orchestrator.store.protocol import Batch, Change, Compact, Get, GetKeyChanges, Range, Txn, Value
+from orchestrator.store.protocol import (
+    Batch,
+    Change,
+    Compact,
+    Get,
+    GetKeyChanges,
+    Range,
+    SetQuota,
+    StoreStatus,
+    Txn,
+    Value,
+)
 from orchestrator.store.raft.config import decode_config
 from orchestrator.store.raft.entry import HardState, LogEntry
 from orchestrator.store.store import Store
@@ -177,6 +188,25 @@ async def test_changes_that_the_store_forgot_meanwhile_are_said_to_be_missing(tm
         with pytest.raises(Refused, match=f"revisions {lost[0]} to {lost[0]} were not recorded") as refused:
             await recorder.ask(Get(["a/x"], lost[0]))
         assert refused.value.code == NOT_KEPT
+
+
+async def test_large_changes_are_recorded_without_waiting_for_the_next_poll(tmp_path: Path, monkeypatch) -> None:
+    recorded, append = [], files.ArchiveFiles.append
+
+    def record_append(self, encoded, through, now):
+        append(self, encoded, through, now)
+        recorded.append(through)
+
+    monkeypatch.setattr(files.ArchiveFiles, "append", record_append)
+    monkeypatch.setattr(recorder_module, "POLL_SECONDS", 3600.0)
+    async with start_recorded_store(MemoryLog(), tmp_path) as (store, recorder):
+        await store.ask(SetQuota(1 << 20))
+        revisions = [await put(store, "a/x", "a" * 50_000)]
+        for letter in "bcdefghijklmnopqrstuvwxyz":
+            revisions.append(await put(store, "a/x", letter * 50_000))
+            await wait_until(lambda: revisions[-1] in recorded)
+        assert (await store.ask(StoreStatus())).compacted > revisions[0]
+        assert len(await recorder.ask(GetKeyChanges("a/x"))) == len(revisions)
 
 
 async def test_after_a_restore_the_history_continues_from_the_restored_state(tmp_path: Path) -> None:
