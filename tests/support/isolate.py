@@ -16,6 +16,7 @@ from tools.runner.execution import CANNOT_RUN_STATUS
 
 NAMESPACES = ("unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child")
 SCRIPT = f"""{UPLINK_SETUP}
+findmnt --list --output TARGET | grep -F "$(dirname "$0")/pytest-of-" | tac | xargs -rd '\\n' umount --lazy || true
 mkdir "$0/sys"
 mount -t sysfs sysfs "$0/sys"
 mount --rbind /sys/fs/cgroup "$0/sys/fs/cgroup"
@@ -32,7 +33,11 @@ setsid dockerd --data-root "$0/docker" >"$0/dockerd.log" 2>&1 &
 timeout 120 sh -c 'until docker info >/dev/null 2>&1; do sleep 0.2; done' || {{ cat "$0/dockerd.log"; exit 1; }}
 exec "$@"
 """
-"""``/sys`` is mounted again because it lists the network interfaces of the namespace that has mounted it."""
+"""The namespace starts with a copy of each mount of the running steps, which would outlast its step and keep pytest
+from removing that step's directory. The script unmounts these copies; some may have gone with their directories.
+
+``/sys`` is mounted again because it lists the network interfaces of the namespace that has mounted it.
+"""
 
 
 def main(command):
