@@ -18,6 +18,8 @@ from actors.message import Turn, find_type, type_name
 LOG_BURST = 10
 """The most dead letters logged per time window. Further ones are counted, and the next window logs their number."""
 LOG_WINDOW_SECONDS = 10.0
+UNLOGGED_ASKS = (type_name(Turn), "actors.remoting.placement.", "actors.durable.parent.")
+"""The prefixes of the wire names of asks that only the library sends. It cancels them, and handles their failure."""
 
 
 class DeadLetter(Report, frozen=True):
@@ -72,7 +74,7 @@ class DeadLetters:
         self.counts[reason] += 1
         header = self._codec.decode_header(path, frame)
         letter = DeadLetter(header, reason, frame_size(frame))
-        if self.logging and header.type != type_name(Turn):  # The library handles the loss of its own message.
+        if self.logging and not header.type.startswith(UNLOGGED_ASKS):
             self._log_dead_letter(letter)
         elif not header.correlation and not isinstance(frame[1], TickCall):  # An asker gets an exception instead.
             self._dropped_at_stop[header.type] += 1
