@@ -75,6 +75,8 @@ class Place(Ask[Ref[Any]], wire_name="actors.remoting.placement.Place"):
     """For such a worker, the setting of its pool."""
     is_key: bool = False
     """Whether the owner belongs to a ``Keyed`` and has a stored state."""
+    is_new: bool = False
+    """Whether this is the owner's first instance. An actor that was placed for the same address is then another's."""
 
 
 class Ready(Ask[None], wire_name="actors.remoting.placement.Ready"):
@@ -136,6 +138,7 @@ class Placed(Actor):
             self._kwargs,
             getattr(pool, "_pool_job_seconds", None),
             cell.path.rpartition("/")[0] if getattr(pool, "_pool_worker_factory", None) is spec.factory else "",
+            is_new=not cell.restarts,
         )
         if place.state and cell.parent is not None and isinstance(cell.parent.spec.factory, Keyed):
             place = msgspec.structs.replace(place, is_key=True)
@@ -352,7 +355,8 @@ class Spawner(Actor):
             case Ready():
                 return self.context.later(self._wait_for_setup(), "ready")
             case Place(owner):
-                return self.context.later(self._run_serialized(owner, self._place_actor(message)), "place")
+                placing = self._run_serialized(owner, self._place_actor(message))
+                return self.context.later(placing, "place", while_asked=message.is_new)
             case HowEnded(owner):
                 cell = self._find_placed_cell(owner)
                 return None if cell is None or cell.state is State.RUNNING else cell.exit
@@ -403,6 +407,8 @@ class Spawner(Actor):
 
     async def _place_actor(self, message: Place) -> Ref[Any]:
         leading_args = await asyncio.shield(self._leading_args)
+        if message.is_new:
+            await self._remove_placed_actor(message.owner)
         try:
             cell = self._find_placed_cell(message.owner)
             if cell is None:
@@ -426,24 +432,29 @@ class Spawner(Actor):
     async def _spawn_placed_actor(self, message: Place, leading_args: tuple[Any, ...]) -> Ref[Any]:
         owner = message.owner
         name = _name_placed_actor(owner)
-        self.context.system.state_keys[f"{self.context.path}/{name}"] = message.state
+        path = f"{self.context.path}/{name}"
+        self.context.system.state_keys[path] = message.state
         if message.is_key:
-            self.context.system.placed_keys.add(f"{self.context.path}/{name}")
+            self.context.system.placed_keys.add(path)
         if self._jobs is not None:
-            self._jobs.pools[f"{self.context.path}/{name}"] = message.pool
+            self._jobs.pools[path] = message.pool
             if message.jobs_per_process is not msgspec.UNSET:
                 self._jobs.job_limits[message.pool] = message.jobs_per_process
-        ref = self._placed[owner.address.decode()] = await self.context.spawn(
-            find_factory(message.factory),
-            *leading_args,
-            *message.args,
-            name=name,
-            restart=message.restart,
-            stop_seconds=message.stop_seconds,
-            later=message.later,
-            kwargs=message.kwargs,
-        )
-        self._owners[ref.path] = owner
+        try:
+            ref = self._placed[owner.address.decode()] = await self.context.spawn(
+                find_factory(message.factory),
+                *leading_args,
+                *message.args,
+                name=name,
+                restart=message.restart,
+                stop_seconds=message.stop_seconds,
+                later=message.later,
+                kwargs=message.kwargs,
+            )
+            self._owners[path] = owner
+        finally:
+            if path not in self._owners:
+                self._forget_path(path)
         return ref
 
     async def _suspend_placed_actor(self, owner: Ref[Any]) -> None:
@@ -460,11 +471,14 @@ class Spawner(Actor):
         ref = self._placed.pop(owner.address.decode(), None)
         if ref is not None:
             await self.context.stop_child(ref)
-            self.context.system.state_keys.pop(ref.path, None)
-            self.context.system.placed_keys.discard(ref.path)
-            del self._owners[ref.path]
-            if self._jobs is not None:
-                self._jobs.pools.pop(ref.path, None)
+            self._forget_path(ref.path)
+
+    def _forget_path(self, path: str) -> None:
+        self.context.system.state_keys.pop(path, None)
+        self.context.system.placed_keys.discard(path)
+        self._owners.pop(path, None)
+        if self._jobs is not None:
+            self._jobs.pools.pop(path, None)
 
 
 def _name_placed_actor(owner: Ref[Any]) -> str:

@@ -1,14 +1,17 @@
 """The start of an actor on another node may end at any point, as when a pool shrinks or stops."""
 
 import asyncio
+from contextlib import suppress
 
 import pytest
 
-from actors import Actor, System
+from actors import Actor, Ask, System
 from actors.durable.parent import Load
 from actors.remoting.placement import HowBusy, HowEnded, Place, Ready, Remove
 from actors.supervision import Restart
 from tests.actors.cast import Total
+from tests.actors.remoting.placed_table import two_nodes_with_spawner
+from tests.support.polling import wait_until
 
 LIBRARY_ASKS = {
     "place": lambda owner: Place(owner, "module:Worker", [], Restart.PERMANENT, 1.0, 1, ""),
@@ -18,6 +21,61 @@ LIBRARY_ASKS = {
     "remove": Remove,
     "load": lambda _: Load(["key"]),
 }
+
+
+class Label(Ask[str]):
+    pass
+
+
+STARTED = []
+
+
+class Labelled(Actor):
+    def __init__(self, label, start_seconds=0.0):
+        self.label, self.start_seconds = label, start_seconds
+
+    async def start(self):
+        await asyncio.sleep(self.start_seconds)
+        STARTED.append(self.label)
+
+    async def receive(self, message: Label):
+        return self.label
+
+
+@pytest.mark.parametrize("start_seconds", [2, 3600])
+async def test_a_spawn_after_a_cancelled_one_of_the_same_name_starts_its_own_actor(start_seconds):
+    """SEMANTICS 15.14"""
+    async with two_nodes_with_spawner() as (a, _):
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(a.spawn(Labelled, "old", start_seconds, node="b", name="same"), 1)
+        actor = await asyncio.wait_for(a.spawn(Labelled, "new", node="b", name="same"), 5)
+        assert await actor.ask(Label()) == "new"
+
+
+@pytest.mark.parametrize("delay_seconds", [0, 0.0005, 0.001])
+async def test_a_spawn_that_is_cancelled_after_the_start_hook_leaves_no_actor_to_the_next(delay_seconds):
+    """SEMANTICS 15.14"""
+    STARTED.clear()
+    async with two_nodes_with_spawner() as (a, _):
+        first = asyncio.create_task(a.spawn(Labelled, "old", node="b", name="same"))
+        await wait_until(lambda: STARTED, interval_seconds=0.0001)
+        await asyncio.sleep(delay_seconds)
+        first.cancel()
+        with suppress(asyncio.CancelledError):
+            await a.stop_actor(await first)
+        actor = await a.spawn(Labelled, "new", node="b", name="same")
+        await asyncio.sleep(1)
+        assert await actor.ask(Label()) == "new"
+
+
+async def test_a_cancelled_spawn_cancels_the_start_on_the_other_node():
+    """SEMANTICS 15.14"""
+    async with two_nodes_with_spawner() as (a, b):
+        before = set(b.cells)
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(a.spawn(Labelled, "old", 3600, node="b"), 1)
+        await asyncio.sleep(1)
+        assert (set(b.cells), b.state_keys) == (before, {})
 
 
 class Slow(Actor):
