@@ -2,12 +2,13 @@
 
 import getpass
 import os
-import shutil
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
+
+from tests.e2e.binaries import needs_program
 
 ROOT = Path(__file__).parents[2]
 PYTEST = [sys.executable, "-m", "pytest", "-q", "-c", "pyproject.toml", "-p", "no:cacheprovider"]
@@ -15,10 +16,8 @@ MOUNT_AND_RUN = 'mount --bind "$0" "$1" && shift && exec "$@"'
 
 pytestmark = [
     pytest.mark.e2e,
-    pytest.mark.skipif(
-        os.geteuid() != 0 or not all(map(shutil.which, ("dockerd", "docker", "tini"))),
-        reason="needs root, Docker and tini",
-    ),
+    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
+    *map(needs_program, ("dockerd", "docker", "tini")),
 ]
 
 
