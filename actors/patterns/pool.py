@@ -116,6 +116,7 @@ class Pool(Actor):
         self._unstarted_tells: dict[asyncio.Future[Ref[Any]], Frame] = {}  # by claim
         self._idle_exit_times: deque[float] = deque()
         self._worker_count = self._done_count = 0
+        self._stopping_count = 0  # of the workers that were idle for too long; they count towards the maximum
         self._shrink_scheduled = False
         self._delayed_replacements = 0  # consecutive replacements beyond the intensity, for the back-off
 
@@ -133,7 +134,7 @@ class Pool(Actor):
     async def receive(self, message: Any) -> Any:
         match message:
             case Shrink():
-                await self._stop_idle_workers()
+                self._stop_idle_workers()
             case Progress():
                 pass
             case PoolStatus():
@@ -363,30 +364,44 @@ class Pool(Actor):
             self._release_worker(worker)
             return
         del self._ledgers[worker.path]
-        # The stop of the pool cancels this task, and must not interrupt the stop of the worker.
-        await asyncio.shield(self.context.system.create_task(self.context.stop_child(worker), f"{worker.path}: end"))
+        await self._stop_worker(worker)
         await ledger.wait_while(Admission.RETIRING)
         await self._spawn_worker(0.0)
 
+    async def _stop_worker(self, worker: Ref[Any]) -> None:
+        # The stop of the pool cancels the calling task, and must not interrupt the stop of the worker.
+        await asyncio.shield(self.context.system.create_task(self.context.stop_child(worker), f"{worker.path}: end"))
+
+    def _can_shrink(self) -> bool:
+        return bool(self._idle) and self._worker_count - self._stopping_count > self._size.minimum
+
     def _schedule_shrink(self) -> None:
         """Set a timer for the time when the longest idle worker may be stopped."""
-        if self._shrink_scheduled or not self._idle or self._worker_count <= self._size.minimum:
+        if self._shrink_scheduled or not self._can_shrink():
             return
         self._shrink_scheduled = True
         _, since = self._idle[0]
         remaining = since + self._size.idle_seconds - self.context.clock.monotonic()
         self.context.signal_after(max(MIN_SECONDS, remaining), Shrink())
 
-    async def _stop_idle_workers(self) -> None:
+    def _stop_idle_workers(self) -> None:
         self._shrink_scheduled = False
         now = self.context.clock.monotonic()
         idle_seconds = self._size.idle_seconds
-        while self._idle and self._worker_count > self._size.minimum and self._idle[0][1] + idle_seconds <= now:
+        while self._can_shrink() and self._idle[0][1] + idle_seconds <= now:
             worker, _ = self._idle.pop(0)
-            self._worker_count -= 1
+            self._stopping_count += 1
             self._ledgers.pop(worker.path, None)
-            await self.context.stop_child(worker)
+            self.context.task(self._stop_idle_worker(worker), "an idle worker stops")
         self._schedule_shrink()
+
+    async def _stop_idle_worker(self, worker: Ref[Any]) -> None:
+        """Runs as a task, because the worker's ``stop`` hook or a job that blocks its process can delay the stop."""
+        await self._stop_worker(worker)
+        self._stopping_count -= 1
+        self._worker_count -= 1
+        if self._pending_claims or self._worker_count < self._size.minimum:
+            self._add_worker()
 
 
 class _StreamedJob:

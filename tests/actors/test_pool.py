@@ -223,3 +223,24 @@ async def test_the_queue_has_a_bound_and_the_mailbox_decides_past_it() -> None:
 async def test_invalid_sizes_are_rejected() -> None:
     with pytest.raises(ValueError, match="expected 0 <= minimum <= maximum, found 3 and 2"):
         PoolSize(3, 2)
+
+
+class SlowToStop(Worker):
+    async def stop(self, exit):
+        await self.context.clock.sleep(4.0)
+
+
+@pytest.mark.parametrize("kind", [Pool, Jobs])
+async def test_a_pool_answers_while_its_idle_workers_stop_and_keeps_its_limits(kind):
+    """SEMANTICS 16.2"""
+    async with System() as system:
+        pool = await system.spawn(kind, child(SlowToStop), PoolSize(1, 3, idle_seconds=10.0))
+        await asyncio.gather(*(pool.ask(Square(number)) for number in range(3)))
+        await system.clock.sleep(11.0)
+        jobs = asyncio.gather(*(pool.ask(Square(number, seconds=5.0), timeout=9.0) for number in range(3)))
+        await system.clock.sleep(1.0)
+        status = await pool.ask(PoolStatus(), timeout=0.1)
+        assert (status.workers, status.idle) == (3, 0)
+        assert await jobs == [0, 1, 4]
+        await system.clock.sleep(60.0)
+        assert (await pool.ask(PoolStatus())).workers == 1
