@@ -116,8 +116,7 @@ class Pool(Actor):
         self._unstarted_tells: dict[asyncio.Future[Ref[Any]], Frame] = {}  # by claim
         self._idle_exit_times: deque[float] = deque()
         self._worker_count = self._done_count = 0
-        self._stopping_count = 0  # of the workers that were idle for too long; they count towards the maximum
-        self._shrink_scheduled = False
+        self._is_shrinking = False  # whether the timer is set, or an idle worker stops
         self._delayed_replacements = 0  # consecutive replacements beyond the intensity, for the back-off
 
     async def start(self) -> None:
@@ -134,7 +133,7 @@ class Pool(Actor):
     async def receive(self, message: Any) -> Any:
         match message:
             case Shrink():
-                self._stop_idle_workers()
+                self.context.task(self._stop_idle_workers(), "idle workers stop")
             case Progress():
                 pass
             case PoolStatus():
@@ -373,35 +372,33 @@ class Pool(Actor):
         await asyncio.shield(self.context.system.create_task(self.context.stop_child(worker), f"{worker.path}: end"))
 
     def _can_shrink(self) -> bool:
-        return bool(self._idle) and self._worker_count - self._stopping_count > self._size.minimum
+        return bool(self._idle) and self._worker_count > self._size.minimum
 
     def _schedule_shrink(self) -> None:
         """Set a timer for the time when the longest idle worker may be stopped."""
-        if self._shrink_scheduled or not self._can_shrink():
+        if self._is_shrinking or not self._can_shrink():
             return
-        self._shrink_scheduled = True
+        self._is_shrinking = True
         _, since = self._idle[0]
         remaining = since + self._size.idle_seconds - self.context.clock.monotonic()
         self.context.signal_after(max(MIN_SECONDS, remaining), Shrink())
 
-    def _stop_idle_workers(self) -> None:
-        self._shrink_scheduled = False
+    async def _stop_idle_workers(self) -> None:
+        """Stop them one by one. A ``stop`` hook, or a job that blocks the worker's process, can delay each stop."""
         now = self.context.clock.monotonic()
-        idle_seconds = self._size.idle_seconds
-        while self._can_shrink() and self._idle[0][1] + idle_seconds <= now:
+        while self._can_shrink() and self._idle[0][1] + self._size.idle_seconds <= now:
             worker, _ = self._idle.pop(0)
-            self._stopping_count += 1
+            cell = self.context.system.cell_of(worker)
+            if cell is None:  # It has ended by itself, and ``on_child_exit`` has yet to count that.
+                break
+            cell.order_stop()
             self._ledgers.pop(worker.path, None)
-            self.context.task(self._stop_idle_worker(worker), "an idle worker stops")
+            await self._stop_worker(worker)
+            self._worker_count -= 1
+            if self._pending_claims or self._worker_count < self._size.minimum:
+                self._add_worker()
+        self._is_shrinking = False
         self._schedule_shrink()
-
-    async def _stop_idle_worker(self, worker: Ref[Any]) -> None:
-        """Runs as a task, because the worker's ``stop`` hook or a job that blocks its process can delay the stop."""
-        await self._stop_worker(worker)
-        self._stopping_count -= 1
-        self._worker_count -= 1
-        if self._pending_claims or self._worker_count < self._size.minimum:
-            self._add_worker()
 
 
 class _StreamedJob:

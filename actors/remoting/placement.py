@@ -355,8 +355,7 @@ class Spawner(Actor):
             case Ready():
                 return self.context.later(self._wait_for_setup(), "ready")
             case Place(owner):
-                placing = self._run_serialized(owner, self._place_actor(message))
-                return self.context.later(placing, "place", while_asked=message.is_new)
+                return self.context.later(self._run_serialized(owner, self._place_actor(message)), "place")
             case HowEnded(owner):
                 cell = self._find_placed_cell(owner)
                 return None if cell is None or cell.state is State.RUNNING else cell.exit

@@ -237,10 +237,52 @@ async def test_a_pool_answers_while_its_idle_workers_stop_and_keeps_its_limits(k
         pool = await system.spawn(kind, child(SlowToStop), PoolSize(1, 3, idle_seconds=10.0))
         await asyncio.gather(*(pool.ask(Square(number)) for number in range(3)))
         await system.clock.sleep(11.0)
-        jobs = asyncio.gather(*(pool.ask(Square(number, seconds=5.0), timeout=9.0) for number in range(3)))
+        jobs = asyncio.gather(*(pool.ask(Square(number, seconds=5.0), timeout=20.0) for number in range(3)))
         await system.clock.sleep(1.0)
         status = await pool.ask(PoolStatus(), timeout=0.1)
         assert (status.workers, status.idle) == (3, 0)
         assert await jobs == [0, 1, 4]
         await system.clock.sleep(60.0)
         assert (await pool.ask(PoolStatus())).workers == 1
+
+
+async def test_idle_workers_stop_one_after_another():
+    """SEMANTICS 16.2"""
+    async with System() as system:
+        pool = await system.spawn(Pool, child(SlowToStop), PoolSize(0, 3, idle_seconds=10.0))
+        await asyncio.gather(*(pool.ask(Square(number)) for number in range(3)))
+        await system.clock.sleep(11.0)
+        for workers in (3, 2, 1, 0):
+            assert (await pool.ask(PoolStatus())).workers == workers
+            await system.clock.sleep(4.0)
+
+
+@pytest.mark.parametrize("turns", range(12))
+async def test_a_worker_that_ends_as_the_pool_shrinks_is_counted_once(turns):
+    """SEMANTICS 16.2"""
+
+    running = []
+
+    class Quitter(Worker):
+        async def start(self):
+            running.append(self)
+
+        async def stop(self, exit):
+            running.remove(self)
+            for other in running:
+                other.context.task(other.quit(), "quit")
+            await pass_turns(8)
+
+        async def quit(self):
+            await pass_turns(turns)
+            self.context.end()
+
+    async def pass_turns(count):
+        for _ in range(count):
+            await asyncio.sleep(0)
+
+    async with System() as system:
+        pool = await system.spawn(Pool, child(Quitter), PoolSize(0, 2, idle_seconds=10.0))
+        await asyncio.gather(*(pool.ask(Square(number)) for number in range(2)))
+        await system.clock.sleep(20.0)
+        assert (await pool.ask(PoolStatus())).workers == 0

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import pytest
 
-from actors import Actor, Ask, System
+from actors import Actor, Ask, StartFailed, System
 from actors.durable.parent import Load
 from actors.remoting.placement import HowBusy, HowEnded, Place, Ready, Remove
 from actors.supervision import Restart
@@ -42,12 +42,11 @@ class Labelled(Actor):
         return self.label
 
 
-@pytest.mark.parametrize("start_seconds", [2, 3600])
-async def test_a_spawn_after_a_cancelled_one_of_the_same_name_starts_its_own_actor(start_seconds):
+async def test_a_spawn_after_a_cancelled_one_of_the_same_name_starts_its_own_actor():
     """SEMANTICS 15.14"""
     async with two_nodes_with_spawner() as (a, _):
         with pytest.raises(TimeoutError):
-            await asyncio.wait_for(a.spawn(Labelled, "old", start_seconds, node="b", name="same"), 1)
+            await asyncio.wait_for(a.spawn(Labelled, "old", 2, node="b", name="same"), 1)
         actor = await asyncio.wait_for(a.spawn(Labelled, "new", node="b", name="same"), 5)
         assert await actor.ask(Label()) == "new"
 
@@ -68,13 +67,15 @@ async def test_a_spawn_that_is_cancelled_after_the_start_hook_leaves_no_actor_to
         assert await actor.ask(Label()) == "new"
 
 
-async def test_a_cancelled_spawn_cancels_the_start_on_the_other_node():
+async def test_a_cancelled_or_failed_spawn_leaves_nothing_on_the_other_node():
     """SEMANTICS 15.14"""
     async with two_nodes_with_spawner() as (a, b):
         before = set(b.cells)
         with pytest.raises(TimeoutError):
-            await asyncio.wait_for(a.spawn(Labelled, "old", 3600, node="b"), 1)
-        await asyncio.sleep(1)
+            await asyncio.wait_for(a.spawn(Labelled, "cancelled", 2, node="b"), 1)
+        with pytest.raises(StartFailed):
+            await a.spawn(Labelled, "failed", "no number", node="b")
+        await asyncio.sleep(2)
         assert (set(b.cells), b.state_keys) == (before, {})
 
 
