@@ -257,32 +257,19 @@ async def test_idle_workers_stop_one_after_another():
             await system.clock.sleep(4.0)
 
 
-@pytest.mark.parametrize("turns", range(12))
-async def test_a_worker_that_ends_as_the_pool_shrinks_is_counted_once(turns):
+class LatePool(Pool):
+    async def on_child_exit(self, child, exit):
+        await self.context.clock.sleep(10.0)
+        await super().on_child_exit(child, exit)
+
+
+async def test_a_worker_that_has_ended_when_the_pool_shrinks_is_counted_once():
     """SEMANTICS 16.2"""
-
-    running = []
-
-    class Quitter(Worker):
-        async def start(self):
-            running.append(self)
-
-        async def stop(self, exit):
-            running.remove(self)
-            for other in running:
-                other.context.task(other.quit(), "quit")
-            await pass_turns(8)
-
-        async def quit(self):
-            await pass_turns(turns)
-            self.context.end()
-
-    async def pass_turns(count):
-        for _ in range(count):
-            await asyncio.sleep(0)
-
     async with System() as system:
-        pool = await system.spawn(Pool, child(Quitter), PoolSize(0, 2, idle_seconds=10.0))
-        await asyncio.gather(*(pool.ask(Square(number)) for number in range(2)))
-        await system.clock.sleep(20.0)
-        assert (await pool.ask(PoolStatus())).workers == 0
+        pool = await system.spawn(LatePool, child(SlowToStop), PoolSize(0, 3, idle_seconds=10.0), name="pool")
+        await asyncio.gather(*(pool.ask(Square(number)) for number in range(3)))
+        await system.clock.sleep(11.0)
+        assert system.kill(next(path for path in system.cells if path.endswith("-3")))
+        await system.clock.sleep(60.0)
+        status = await pool.ask(PoolStatus())
+        assert (status.workers, status.idle) == (0, 0)
