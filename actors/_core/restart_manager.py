@@ -127,10 +127,8 @@ class RestartManager:
             self._restart_states[cell].task = None
 
     def _start_repair_task(self, repair: Coroutine[Any, Any, None], path: str) -> asyncio.Task[None]:
-        workers = self._cell.system.workers
         task = self._cell.system.create_task(repair, f"{path}: repair")
-        workers.repair_begins()
-        task.add_done_callback(lambda _: workers.repair_pauses())
+        self._cell.system.workers.count_as_repair(task)
         return task
 
     async def _repair_child(self, cell: Cell, exit_: Exit, should_restart: bool) -> None:

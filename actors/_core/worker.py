@@ -147,6 +147,11 @@ class Workers:
                     waiter.set_result(None)
             self._waiters.clear()
 
+    def count_as_repair(self, task: asyncio.Task[None]) -> None:
+        """Keep the system from being idle until ``task`` is done."""
+        self.repair_begins()
+        task.add_done_callback(lambda _: self.repair_pauses())
+
     def repair_begins(self) -> None:
         """Count a clean-up or restart in progress; meanwhile the system is not idle."""
         self._repairs += 1

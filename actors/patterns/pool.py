@@ -133,7 +133,8 @@ class Pool(Actor):
     async def receive(self, message: Any) -> Any:
         match message:
             case Shrink():
-                self.context.task(self._stop_idle_workers(), "idle workers stop")
+                stopping = self.context.task(self._stop_idle_workers(), "idle workers stop")
+                self.context.system.workers.count_as_repair(stopping)
             case Progress():
                 pass
             case PoolStatus():

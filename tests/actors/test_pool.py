@@ -257,6 +257,16 @@ async def test_idle_workers_stop_one_after_another():
             await system.clock.sleep(4.0)
 
 
+@pytest.mark.parametrize("kind", [Pool, Jobs])
+async def test_a_system_is_idle_only_after_the_idle_workers_have_stopped(kind):
+    async with System() as system:
+        pool = await system.spawn(kind, child(SlowToStop), PoolSize(1, 3, idle_seconds=10.0))
+        await asyncio.gather(*(pool.ask(Square(number)) for number in range(3)))
+        await system.clock.sleep(11.0)
+        await system.idle()
+        assert (await pool.ask(PoolStatus())).workers == 1
+
+
 class LatePool(Pool):
     async def on_child_exit(self, child, exit):
         await self.context.clock.sleep(10.0)
