@@ -114,6 +114,7 @@ class Placed(Actor):
         self._args, self._kwargs = args, kwargs
         self._actor: Ref[Any] | None = None
         self._placement: tuple[Peer, Ref[Any]] | None = None  # kept after the end
+        self._hears_own_actor = False
         self._stand_ins: set[str] = set()  # of the worker process
         self._burst_size = self._burst_remaining = 1  # messages of this burst, in all and from now on
         self._bursts = 0  # sent, but not taken yet
@@ -156,11 +157,13 @@ class Placed(Actor):
             text = f"the node {self._node!r} runs no actors of others; only nodes started by spawn_node do"
             raise Refused("not placed", text) from None
         self._placement = peer, self._actor
+        # A ``Down`` that is queued before this signal is about an earlier instance, which had the same address.
+        cell.signal(lambda _: setattr(self, "_hears_own_actor", True))
         self.context.watch(self._actor)
         early_exit = await spawner.ask(HowEnded(self.context.ref), timeout=None)
         if early_exit is not None:  # It had messages of its predecessor and ended before it was watched.
             missed = Down(self._actor, early_exit.reason, early_exit.error)
-            cell.signal(lambda _: self._on_placed_actor_down(missed))
+            cell.signal(lambda cell: cell.receive(missed))
         size_limit = peer.frame_bytes - ASK_HEAD.size - len(self._actor.path.encode())
         cell.box.set_frame_check(
             lambda frame: _check_size(system.codec.resolve_route(frame[0]).type_name, frame, size_limit)
@@ -168,7 +171,7 @@ class Placed(Actor):
 
     async def receive(self, message: Any) -> Any:
         if isinstance(message, Down) and message.ref == self._actor:
-            if not (message.restarting and await self._is_still_running(message.ref)):
+            if self._hears_own_actor:
                 self._on_placed_actor_down(message)
             return None
         assert self._actor is not None, "mail is handled after the start"
@@ -220,14 +223,6 @@ class Placed(Actor):
         for correlation in [correlation for correlation, ref in peer.asked.items() if ref == actor]:
             peer.withdraw_ask(correlation)
         return peer.end_if_blocked(self.context.ref, actor, deadline)
-
-    async def _is_still_running(self, actor: Ref[Any]) -> bool:
-        """Whether a ``Down`` was about an earlier instance, which has the same address. Watches the actor again."""
-        self.context.watch(actor)
-        try:
-            return await self.context.system.ref(SPAWNER, self._node).ask(HowEnded(self.context.ref), None) is None
-        except ActorError:
-            return False
 
     async def _count_handled_on_node(self, seconds: float, timers: bool) -> int | None:
         """Ask the other node how many messages the actor has handled, for ``drain``; None if the actor is busy.

@@ -95,7 +95,9 @@ async def test_the_messages_of_a_placed_actor_survive_its_restart() -> None:
         assert [path for path in b.cells if path.startswith("spawner/")] == []
 
 
-async def test_the_end_of_an_earlier_placed_instance_does_not_end_the_next_one() -> None:
+@pytest.mark.parametrize(("reason", "restarting"), [("killed", True), ("shutdown", False)])
+async def test_the_end_of_an_earlier_placed_instance_does_not_end_the_next_one(reason, restarting) -> None:
+    """The other node removes the actor of an idle key for good, although a message can start the key again at once."""
     async with two_nodes_with_spawner() as (a, b):
         table = await a.spawn(Table, node="b", name="table")
         (placed_path,) = (path for path in b.cells if path.startswith("spawner/"))
@@ -104,7 +106,7 @@ async def test_the_end_of_an_earlier_placed_instance_does_not_end_the_next_one()
         while stand_in.actor is not None:  # noqa: ASYNC110
             await asyncio.sleep(0)
         # A quick node reports the end before the hook ``stop`` of the stand-in has cancelled its watch.
-        stand_in.hear(Down(a.ref(placed_path, "b"), "killed", "", True))
+        stand_in.hear(Down(a.ref(placed_path, "b"), reason, "", restarting))
         await asyncio.sleep(60.0)
         assert a.statistics().restarts == 1
         assert await table.ask(Size(b"ab")) == 2
