@@ -79,7 +79,8 @@ def _refuse_unnumbered_methods(cls: type, *, has_numbers: bool) -> None:
             remedy = (
                 "visit all keys of the class with version 0.7.0, then delete the method, and change no number"
                 if has_numbers
-                else f"write @migration(1{argument}, defaults=True) above it, and keep its checks for converted data"
+                else f"write @migration(1{argument}, defaults=True) above it, and keep its checks for converted data; "
+                "use defaults=False if it fills a field that was deployed empty"
             )
             raise TypeError(f"{cls.__qualname__}.{name} has no number, and would not be called: {remedy}")
 

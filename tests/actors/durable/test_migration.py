@@ -114,6 +114,7 @@ async def test_reading_a_new_numbered_actor_stores_nothing():
         (Coins, define_class({}, Coins, first=keep(1), other=keep(1)), "migration 1 twice: first and other"),
         (Coins, define_class({}, CoinEvents, first=keep(1)), r"@migration\(1, events=True, defaults=True\)"),
         (Coins, Unnumbered, r"Purse.migrate has no number.*@migration\(1, defaults=True\)"),
+        (Coins, Unnumbered, "defaults=False if it fills a field that was deployed empty"),
         (Coins, define_class({}, CoinEvents, migrate_event=print), r"@migration\(1, events=True, defaults=True\)"),
         (Coins, define_class({}, Unnumbered, first=keep(1)), "visit all keys of the class with version 0.7.0"),
     ],
