@@ -66,7 +66,7 @@ test-full: $(DEV) ## run what CI leaves out; resumes after an interruption; ARGS
 	@$(BIN)/python -m tools.runner full $(ARGS)
 
 release-check: ## run the steps that a release still has to pass, on a disposable machine; ARGS=--list; E2E=directory of e2e.test
-	@E2E="$(E2E)" PYTHON="$(PYTHON)" bash .ci/run --release $(ARGS)
+	@E2E="$(E2E)" $(if $(HAS_DEFAULT_PYTHON),,PYTHON="$(PYTHON)") bash .ci/run --release $(ARGS)
 
 oracle-access: $(DEV) ## compare who may do what with a recorded kube-apiserver; KUBE_APISERVER=path ETCD=path records it instead
 	@$(BIN)/python -m tests.oracle.access.compare --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" $(ARGS)
@@ -188,9 +188,9 @@ ui: ## build the web page into orchestrator/ui/site; needs Node.js
 
 lock: $(DEV) ## lock the dependencies of pyproject.toml; ARGS=--upgrade chooses their newest versions
 	@$(BIN)/python -m pip install --quiet uv
-	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --no-header pyproject.toml -o requirements.lock
-	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --no-header --group dev -c requirements.lock pyproject.toml -o requirements-dev.lock
-	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --no-header --no-annotate --group test -c requirements-dev.lock -o requirements-test.lock
+	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.14 --no-header pyproject.toml -o requirements.lock
+	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.14 --no-header --group dev -c requirements.lock pyproject.toml -o requirements-dev.lock
+	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.14 --no-header --no-annotate --group test -c requirements-dev.lock -o requirements-test.lock
 	@grep -E '^(grpclib|protobuf)==' requirements-test.lock > orchestrator/cli/kind/node/requirements.lock
 
 wheels: install ## build wheels of podium and podium-actors into dist/
@@ -216,9 +216,9 @@ help: ## list these targets; the Makefile also has those for outside suites, Kub
 HAS_DEFAULT_PYTHON = $(filter file,$(origin PYTHON))
 
 $(VENV)/bin/python:
-	@$(PYTHON) -c 'import sys; sys.exit("Podium needs Python 3.11 or newer, found %s: try make PYTHON=python3.11" % sys.version.split()[0]) if sys.version_info < (3, 11) else None'
+	@$(if $(HAS_DEFAULT_PYTHON),:,$(PYTHON) -c 'import sys; sys.exit(None if sys.version_info >= (3, 14) else "Podium needs Python 3.14 or newer: try make PYTHON=python3.14")')
 	@$(if $(HAS_DEFAULT_PYTHON),python=$$($(PYTHON) tools/choose_python.py) || exit 1;) \
-	$(if $(HAS_DEFAULT_PYTHON),$$python,$(PYTHON)) -m venv $(VENV) || { echo "no venv module: on Debian and Ubuntu, apt-get install python3-venv"; exit 1; }
+	$(if $(HAS_DEFAULT_PYTHON),$$python,$(PYTHON)) -m venv $(VENV) || { echo "no venv module: on Debian and Ubuntu, apt-get install python3.14-venv"; exit 1; }
 
 # $(call install-packages,ARGUMENTS,UV_OPTIONS,PIP_OPTIONS) uses uv where it is present; `make UV=` uses pip.
 # uv does not read pip's configuration, so pip takes over if uv fails.

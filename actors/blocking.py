@@ -51,7 +51,7 @@ def find(name: str) -> Callable[..., Any] | None:
         target: Any = importlib.import_module(module)
         for part in path.split("."):
             target = getattr(target, part)
-    except (ImportError, AttributeError, ValueError):
+    except ImportError, AttributeError, ValueError:
         return None
     return target if callable(target) else None
 

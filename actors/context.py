@@ -7,7 +7,7 @@ import random
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from typing import TYPE_CHECKING, Any, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Unpack, cast, overload
 
 from actors._core import current, lifecycle
 from actors._core.abandon import Abandonable
@@ -36,7 +36,6 @@ if TYPE_CHECKING:
     from actors.supervision import Args, ChildOptions, M, Params, Receives, Tree
     from actors.system import System
 
-T = TypeVar("T")
 
 STASH_CAPACITY = 1024
 """Capacity of the stash: that of a default mailbox."""
@@ -166,7 +165,7 @@ class Context:
         """
         return await self._system._spawn_under(self._cell, what, args, name, options)
 
-    def later(
+    def later[T](
         self, reply: Coroutine[Any, Any, T] | asyncio.Future[T], name: str = "reply", *, while_asked: bool = False
     ) -> T:
         """Reply later, as in ``return self.context.later(...)``; meanwhile the actor handles its next messages.
@@ -284,7 +283,7 @@ class Context:
             deadline = min(deadline, self._job_handler.deadline)
         return deadline if correlation else None
 
-    async def blocking(self, function: Callable[..., T], *args: Any) -> T:
+    async def blocking[T](self, function: Callable[..., T], *args: Any) -> T:
         """Run ``function(*args)`` in a thread of the system's bounded pool."""
         return await self._system.blocking(function, *args)
 

@@ -27,12 +27,7 @@ from actors.exit import Exit
 from actors.mailbox import Mailbox
 from actors.remoting.factories import import_name
 
-if TYPE_CHECKING:  # The default of ``M`` lets annotations use ``ChildSpec`` and ``Keyed`` without a type argument.
-    import typing_extensions
-
-    M = typing_extensions.TypeVar("M", contravariant=True, default=Any)
-else:
-    M = TypeVar("M", contravariant=True)
+M = TypeVar("M", contravariant=True, default=Any)
 Args = TypeVarTuple("Args")
 Params = ParamSpec("Params")
 Constructor = TypeVar("Constructor", bound=Callable[..., None])

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 
 import anyio
 import anyio.to_thread
@@ -58,8 +58,6 @@ if TYPE_CHECKING:
     class Options(ChildOptions, total=False):
         parent: Ref[Any] | None
 
-
-T = TypeVar("T")
 
 MAX_THREADS = 16
 """The maximum number of threads for ``context.blocking``; further calls wait."""
@@ -484,7 +482,7 @@ class System(Runtime):
         cell = self.cell_of(ref)
         return None if cell is None else cell.statistics()
 
-    async def blocking(self, function: Callable[..., T], *args: Any) -> T:
+    async def blocking[T](self, function: Callable[..., T], *args: Any) -> T:
         """Run ``function(*args)`` in a thread of the system's bounded pool."""
         work = partial(_call_outside_actor, current.current_cause(), function, args)
         return await anyio.to_thread.run_sync(work, limiter=self._threads, abandon_on_cancel=True)
@@ -549,7 +547,7 @@ class System(Runtime):
         return cell
 
 
-def _call_outside_actor(trace: Trace | None, function: Callable[..., T], args: tuple[Any, ...]) -> T:
+def _call_outside_actor[T](trace: Trace | None, function: Callable[..., T], args: tuple[Any, ...]) -> T:
     """Call ``function`` in a pool thread, with no current actor but with the caller's ``trace``."""
     current.actor.set(None)
     current.cause.set(trace)

@@ -121,7 +121,7 @@ async def read_slowly(daemon: Daemon, paths: list[str], protocol: str) -> str:
                 outcomes[number] = str(opened[0])
                 async for chunk in opened[1]:
                     await asyncio.sleep(len(chunk) / BYTES_PER_SECOND)
-        except (OSError, aiohttp.ClientError):
+        except OSError, aiohttp.ClientError:
             outcomes[number] = "closed"
 
     before, slowest, end = daemon.read_mebibytes("VmRSS"), 0.0, time.monotonic() + READ_SECONDS

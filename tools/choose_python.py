@@ -1,6 +1,6 @@
 """Prints the command of the Python with which ``make`` creates ``.venv``, unless the variable ``PYTHON`` names one.
 
-``python3`` runs this script, and is chosen if all dependencies have wheels for its version.
+``python3`` runs this script, even if it is too old for Podium.
 """
 
 import shutil
@@ -9,8 +9,10 @@ import sys
 import sysconfig
 from pathlib import Path
 
-VERSIONS_WITH_WHEELS = ("3.14", "3.13", "3.12", "3.11")
-"""lz4 has no wheels for later versions."""
+PREFERRED_VERSION = (3, 14)
+"""The oldest version for Podium, and the newest for which lz4 and orjson have wheels."""
+PREFERRED_COMMAND = "python3.14"
+ADVICE = "Install Python 3.14 with `uv python install 3.14` or your package manager, and run make again."
 
 
 def can_create_environment(command: str) -> bool:
@@ -28,19 +30,19 @@ def list_missing_build_tools() -> list[str]:
     return [tool for tool in is_present if not is_present[tool]]
 
 
-def choose_python(version: str) -> str:
-    if version in VERSIONS_WITH_WHEELS:
+def choose_python(version: tuple[int, int]) -> str:
+    if version == PREFERRED_VERSION:
         return "python3"
-    problem = f"Not all of Podium's dependencies have wheels for Python {version}"
-    for command in (f"python{other}" for other in VERSIONS_WITH_WHEELS):
-        if can_create_environment(command):
-            print(f"{problem}, so Podium is installed with {command}.", file=sys.stderr)
-            return command
+    is_too_old, name = version < PREFERRED_VERSION, "Python {}.{}".format(*version)
+    problem = f"{name} is too old for Podium" if is_too_old else f"Not all dependencies have wheels for {name}"
+    if can_create_environment(PREFERRED_COMMAND):
+        print(f"{problem}, so Podium is installed with {PREFERRED_COMMAND}.", file=sys.stderr)
+        return PREFERRED_COMMAND
+    if is_too_old:
+        sys.exit(f"{problem}.\n{ADVICE}\nTo use a later version, add PYTHON=python3.15 to the command.")
     if missing := list_missing_build_tools():
-        newest = VERSIONS_WITH_WHEELS[0]
         sys.exit(
-            f"{problem}, and building them needs {' and '.join(missing)}.\n"
-            f"Install Python {newest} with `uv python install {newest}` or your package manager, and run make again.\n"
+            f"{problem}, and building them needs {' and '.join(missing)}.\n{ADVICE}\n"
             "To try this Python anyway, add PYTHON=python3 to the command."
         )
     print(f"{problem}. Building them can take some minutes.", file=sys.stderr)
@@ -48,4 +50,4 @@ def choose_python(version: str) -> str:
 
 
 if __name__ == "__main__":
-    print(choose_python("{}.{}".format(*sys.version_info)))
+    print(choose_python(sys.version_info[:2]))

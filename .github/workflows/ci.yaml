@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
       - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
-          python-version: "3.11"
+          python-version: "3.14"
       - run: make check
 
   ci:
@@ -39,8 +39,8 @@ jobs:
       - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
           python-version: | # The last version is the default.
+            3.15
             3.14
-            3.11
       - uses: ./.github/actions/prepare-runner
       - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
@@ -64,7 +64,7 @@ jobs:
       - uses: actions/checkout@d23441a48e516b6c34aea4fa41551a30e30af803 # v6.1.0
       - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
-          python-version: "3.13"
+          python-version: "3.14"
       - run: pip install --constraint requirements-dev.lock . pytest kopf
       - run: cp -r tests/portability/project "$RUNNER_TEMP"
       - working-directory: ${{ runner.temp }}/project

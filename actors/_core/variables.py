@@ -25,9 +25,7 @@ async def run_in_context(context: Context, awaitable: Awaitable[None]) -> None:
 
 
 @types.coroutine
-def resume_in_context(
-    context: Context | None, steps: Generator[Any, Any, None], awaited: Any
-) -> Generator[Any, None, None]:
+def resume_in_context(context: Context | None, steps: Generator[Any, Any], awaited: Any) -> Generator[Any]:
     """Run the remaining ``steps`` of a coroutine, whose first step was suspended on the future ``awaited``.
 
     ``context`` is None if the calling task already has the right context, which cannot be entered twice.

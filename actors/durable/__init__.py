@@ -36,5 +36,5 @@ class DurableMarker:
 
 DURABLE_MARKER: Final = DurableMarker()
 
-Durable: TypeAlias = Annotated[T, DURABLE_MARKER]
+Durable: TypeAlias = Annotated[T, DURABLE_MARKER]  # noqa: UP040 (A ``type`` statement would hide the marker.)
 """The annotation of an actor's field that the system's store keeps, as in ``total: Durable[int] = 0``."""

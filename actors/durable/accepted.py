@@ -67,7 +67,7 @@ class AcceptedMessages:
         if cls not in self._durable_classes:
             try:
                 self._durable_classes[cls] = find_durable_fields(cls, object) is not None
-            except (TypeError, ValueError):  # No actor of this class starts.
+            except TypeError, ValueError:  # No actor of this class starts.
                 self._durable_classes[cls] = False
         return self._durable_classes[cls]
 

@@ -70,7 +70,7 @@ class EtcdClient:
             self._http = aiohttp.ClientSession(connector=connector, timeout=self._timeout, headers=REQUIRE_LEADER)
 
     def _create_default_tls_context(self) -> ssl.SSLContext | bool:
-        """Trusts the system's authorities. aiohttp's own context verifies differently since Python 3.13."""
+        """Trusts the system's authorities. aiohttp's own context refuses some that Go accepts."""
         if not any(endpoint.startswith("https:") for endpoint in self._endpoints):
             return True
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

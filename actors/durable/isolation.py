@@ -4,16 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from actors._core.interruptions import is_crash
 from actors.errors import KeyRefused, LeaseLost, StoreFailed
 from actors.exit import describe_error
 
-T = TypeVar("T")
 
-
-async def call_for_keys(
+async def call_for_keys[T](
     call: Callable[[list[str]], Awaitable[Sequence[T]]], keys: list[str], harmless_key: str
 ) -> Sequence[T | StoreFailed]:
     """The result of ``call`` for each key, or the reason why there is none.

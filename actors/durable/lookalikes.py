@@ -49,7 +49,7 @@ def _list_marked_annotations(cls: type) -> list[str]:
     try:
         hints = read_annotations(cls)
         return [name for name, hint in hints.items() if _has_marker(evaluate_field_annotation(cls, name, hint))]
-    except (NameError, TypeError):  # A name is known only to type checkers.
+    except NameError, TypeError:  # A name is known only to type checkers.
         return []
 
 
@@ -77,7 +77,7 @@ def parse_method(method: Any, words: Iterable[str] = ("def",)) -> list[ast.stmt]
         if not any(word in source for word in words):
             return []
         tree = ast.parse(f"if True:\n{source}" if source[0].isspace() else source)
-    except (OSError, SyntaxError, TypeError, TokenError):  # The source is missing, or has changed since its import.
+    except OSError, SyntaxError, TypeError, TokenError:  # The source is missing, or has changed since its import.
         return []
     return next((node.body for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)), [])
 

@@ -15,15 +15,13 @@ import inspect
 import uuid
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 import asyncpg
 
 from actors.durable.postgres_pool import FAILURES, TRANSIENT, ConnectionPool
 from actors.durable.store import Change, Holder, Stored, compute_prefix_end
 from actors.errors import KeyRefused, LeaseLost, StoreFailed
-
-T = TypeVar("T")
 
 RETRY_SECONDS = 0.1
 SETTINGS = """
@@ -257,7 +255,7 @@ class PostgresSession:
             raise _convert_error(error) from error
         return rows
 
-    async def _write_under_lease(self, work: Callable[[Any], Awaitable[T]]) -> T:
+    async def _write_under_lease[T](self, work: Callable[[Any], Awaitable[T]]) -> T:
         """Do ``work`` in a transaction under the lease. Repeats it when the connection was lost."""
         lease, loop = self._lease, asyncio.get_running_loop()
         deadline = loop.time() + self.lease_seconds
@@ -273,7 +271,7 @@ class PostgresSession:
                 await asyncio.sleep(RETRY_SECONDS)
         raise self._build_lease_lost_error()
 
-    async def _try_transaction(self, lease: str, work: Callable[[Any], Awaitable[T]]) -> T:
+    async def _try_transaction[T](self, lease: str, work: Callable[[Any], Awaitable[T]]) -> T:
         begin = f"""BEGIN; {SETTINGS}
             SET LOCAL idle_in_transaction_session_timeout = {self._compute_milliseconds(1 / 2)};
             SELECT FROM {self._schema}.nodes WHERE lease = '{lease}' AND ends > clock_timestamp() FOR UPDATE"""

@@ -42,7 +42,7 @@ def _has_timestamp(plain: bytes) -> bool:
         return False
     try:
         msgpack.unpackb(plain, max_ext_len=0, strict_map_key=False, use_list=False)
-    except (ValueError, TypeError):  # It has an extension type, or a key that is a map.
+    except ValueError, TypeError:  # It has an extension type, or a key that is a map.
         return True
     return False
 

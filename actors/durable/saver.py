@@ -297,7 +297,7 @@ class StateSaver:
             if self._erase_pending:
                 await self._require_erasure().find_remains(LISTING_SECONDS)
             return await self._save_and_reply(frame, result)
-        except (Refused, MailboxFull):
+        except Refused, MailboxFull:
             raise
         except BaseException as error:
             self._discard_changes(error, delivery)

@@ -15,13 +15,11 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from actors.durable.sqlite_lock import SqliteLock, replace_unless_open
 from actors.durable.store import Change, Stored, compute_prefix_end
 from actors.errors import StoreFailed
-
-T = TypeVar("T")
 
 APPLICATION = 0x41435452
 """``PRAGMA application_id`` of the files: "ACTR"."""
@@ -101,7 +99,7 @@ class SqliteStore:
         except OSError as error:
             raise StoreFailed(self.path, f"no backup was written to {path}: {error.strerror}") from error
 
-    async def _run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
+    async def _run_in_thread[T](self, function: Callable[..., T], *args: Any) -> T:
         try:
             if self._thread is None:
                 return function(*args)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import annotationlib
 import inspect
 import sys
 import types
@@ -9,18 +10,14 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, get_type_hints
 
-if sys.version_info >= (3, 14):
-    import annotationlib
 
-    def read_annotations(owner: Any) -> dict[str, Any]:
-        """The annotations of a class without its bases, or of a function. Unknown names stay forward references."""
-        return annotationlib.get_annotations(owner, format=annotationlib.Format.FORWARDREF)
+def read_annotations(owner: Any) -> dict[str, Any]:
+    """The annotations of a class without its bases, or of a function. Unknown names stay forward references."""
+    return annotationlib.get_annotations(owner, format=annotationlib.Format.FORWARDREF)
 
-    def read_signature(function: Callable[..., Any]) -> inspect.Signature:
-        return inspect.signature(function, annotation_format=annotationlib.Format.FORWARDREF)
 
-else:
-    read_annotations, read_signature = inspect.get_annotations, inspect.signature
+def read_signature(function: Callable[..., Any]) -> inspect.Signature:
+    return inspect.signature(function, annotation_format=annotationlib.Format.FORWARDREF)
 
 
 def evaluate_annotation(owner: Any, hint: Any, *, include_extras: bool = False) -> Any:

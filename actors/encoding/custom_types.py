@@ -5,11 +5,10 @@ from __future__ import annotations
 import dataclasses
 import sys
 from collections.abc import Callable, Coroutine, Sequence
-from typing import Any, TypeVar, get_origin
+from typing import Any, get_origin
 
 from actors.encoding.supplement import CLASS_KEY
 
-T = TypeVar("T")
 SCALAR_TYPES = frozenset((type(None), bool, int, float, str, bytes))
 
 _encoders: dict[type, Callable[[Any], Any]] = {}
@@ -37,7 +36,7 @@ class NamedModel:
         self.model = model
 
 
-def register_type(cls: type[T], encode: Callable[[T], Any], decode: Callable[[Any], T]) -> None:
+def register_type[T](cls: type[T], encode: Callable[[T], Any], decode: Callable[[Any], T]) -> None:
     """Allow values of ``cls`` in messages, replies, events and durable fields whose annotations name ``cls``.
 
     ``encode`` converts a value to plain data, such as a string or a dictionary, and ``decode`` converts the data back.

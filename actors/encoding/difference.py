@@ -31,7 +31,7 @@ def warn_about_change(field: str, cause: str) -> None:
 def are_equal(value: Any, decoded: Any) -> bool:
     try:
         return bool(value == decoded)
-    except (ValueError, ArithmeticError):  # Arrays and signaling NaNs refuse the comparison.
+    except ValueError, ArithmeticError:  # Arrays and signaling NaNs refuse the comparison.
         return False
 
 

@@ -180,7 +180,7 @@ class ExactWriter:
         for name, value in attributes.items():
             try:
                 written[name] = self.write(value)
-            except (Inexact, RecursionError):  # A private attribute may refer to the model's parent.
+            except Inexact, RecursionError:  # A private attribute may refer to the model's parent.
                 continue
         return written
 

@@ -100,7 +100,7 @@ def _load_field(annotation: Any, data: Any, decode_custom: Callable[[Any, Any], 
     annotation = _remove_time_limits(annotation)
     try:
         return TypeAdapter(annotation).validate_python(data, strict=False, by_alias=False, by_name=True)
-    except (ValidationError, PydanticUserError):  # A validator of a nested type objects.
+    except ValidationError, PydanticUserError:  # A validator of a nested type objects.
         return msgspec.convert(data, annotation, dec_hook=decode_custom)
 
 

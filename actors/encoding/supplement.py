@@ -94,7 +94,7 @@ def _split_model(body: bytes) -> tuple[bytes, bytes]:
     try:
         fields = _decode_map(body)
         *unset, supplement = _decode_unset(fields.pop(UNSET_KEY))
-    except (msgspec.ValidationError, KeyError, ValueError):
+    except msgspec.ValidationError, KeyError, ValueError:
         return body, b""
     if not isinstance(supplement, bytes):
         return body, b""

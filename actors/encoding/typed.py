@@ -245,7 +245,7 @@ class TypedCodec:
                 raise
             try:
                 value = self._convert(self._formats.decode_untyped(plain), decode_stored_value)
-            except (msgspec.MsgspecError, ValueError, TypeError):
+            except msgspec.MsgspecError, ValueError, TypeError:
                 raise error from None
         warn_once("a stored value no longer passes validation, and is kept", self.subject, field=self.subject)
         return value

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
 
@@ -17,8 +17,6 @@ from actors.supervision import Backoff
 if TYPE_CHECKING:
     from actors.ref import Ref
 
-P = TypeVar("P")
-R = TypeVar("R")
 
 RESULT_SECONDS = 60.0
 """Default timeout for the result of a job."""
@@ -157,7 +155,7 @@ class ListJobs(Ask[list[tuple[str, str]]], wire_name="actors.job.ListJobs"):
     limit: int
 
 
-class Job(Generic[R]):
+class Job[R]:
     """A job of the ``Jobs`` actor ``ref``. ``kind`` is the job's message type, which determines the result type.
 
     ``submit`` returns this handle. A later run of the program can refer to the same job with ``Job(ref, id, kind)``.
@@ -222,7 +220,7 @@ async def list_jobs(
     return jobs
 
 
-async def submit(
+async def submit[P, R](
     ref: Ref[P], message: AskOf[P, R], *, id: str | None = None, priority: int = 0, delay_seconds: float = 0.0
 ) -> Job[R]:
     """Give ``message`` as a job to the ``Jobs`` actor ``ref``. Returns when the job is stored, without waiting for it.

@@ -30,7 +30,7 @@ from actors.log import warn_once
 from actors.message import Progress
 from actors.remoting.placement import SPAWNER
 from actors.remoting.ref import MAX_WIRE_SECONDS
-from actors.remoting.worker_probe import find_task_owner, track_task_owners
+from actors.remoting.worker_probe import find_task_owner
 from actors.system import System
 
 SAMPLE_SECONDS = 0.05
@@ -56,7 +56,6 @@ class JobMonitor:
     def add_worker(self, system: System, cell: Cell, job_seconds: float) -> None:
         if not self.has_workers:
             self.has_workers = True
-            track_task_owners(system.loop)
             track_programs()
             sample = partial(self._sample_forever, system, msgpack.Unpacker())
             threading.Thread(

@@ -12,7 +12,7 @@ from weakref import ref
 
 from actors.jobs.processes import ProcessTree, find_writers, name_writing_end
 
-HAS_WAITID = hasattr(os, "waitid")  # On macOS, only since Python 3.13.
+HAS_WAITID = hasattr(os, "waitid")  # Windows lacks it.
 
 
 class Program:

@@ -6,7 +6,7 @@ import asyncio
 import heapq
 import math
 from collections import OrderedDict
-from typing import Any, TypeVar
+from typing import Any
 
 from actors._core.lifecycle import wait_until_done
 from actors.context import Context
@@ -18,8 +18,6 @@ from actors.jobs.store import JobStore
 from actors.message import Tell
 from actors.patterns.pool import MIN_SECONDS
 from actors.timer import Alarm
-
-T = TypeVar("T")
 
 END_REPORT_SECONDS = 0.5
 """How long a status waits to learn whether a job that was just killed could be stopped."""
@@ -188,7 +186,7 @@ class JobTable:
         return self._context.later(_reply_after_commit(wait_for_commit(pending), reply), "store a job")
 
 
-async def _reply_after_commit(stored: asyncio.Future[StoreFailed | None], reply: T) -> T:
+async def _reply_after_commit[T](stored: asyncio.Future[StoreFailed | None], reply: T) -> T:
     failure = await stored
     if failure is not None:
         raise Refused("not stored", str(failure))

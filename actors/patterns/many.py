@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 from actors._core import current
 from actors.errors import ActorError
 from actors.message import Ask
 from actors.ref import DEFAULT_ASK_SECONDS, Ref
 
-R = TypeVar("R")
 
-
-async def ask_many(
+async def ask_many[R](
     refs: Iterable[Ref[Any]], message: Ask[R], timeout: float | None = DEFAULT_ASK_SECONDS
 ) -> list[R | ActorError]:
     """Ask all ``refs`` concurrently. Returns the replies in the order of ``refs``, an ``ActorError`` for each failure.

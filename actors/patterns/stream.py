@@ -191,7 +191,7 @@ class Stream:
                 self._mark_ended(down)
         except FrameTooLarge as error:
             self._drop_oversized_message(last, error)
-        except (AskTimeout, MailboxFull, Refused):
+        except AskTimeout, MailboxFull, Refused:
             pass  # The message was not, or not completely, handled; the credit returns nevertheless.
         self._outstanding = 0
 

@@ -8,15 +8,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Coroutine, Iterator
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from actors._core import current
 from actors._core.cell import State
 from actors._core.owned import start_background
 from actors._core.tasks.support import schedule_task
 from actors.log import log
-
-T = TypeVar("T")
 
 
 class _TaskSet:
@@ -56,7 +54,7 @@ class BackgroundTasks(_TaskSet):
 
     __slots__ = ()
 
-    def start(self, coroutine: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
+    def start[T](self, coroutine: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
         cell, loop = current.actor.get(), asyncio.get_running_loop()
         if cell is not None and cell.system.loop is loop and (cell.actor is not None or cell.state is State.STARTING):
             task: asyncio.Task[T] = start_background(cell, coroutine, name)
@@ -87,7 +85,7 @@ class RequestTasks(_TaskSet):
     async def __aexit__(self, *error: object) -> None:
         await self.close()
 
-    def start(self, coroutine: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
+    def start[T](self, coroutine: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
         task = schedule_task(asyncio.get_running_loop(), coroutine, name)
         self._tasks[task] = None
         task.add_done_callback(self._forget_task)

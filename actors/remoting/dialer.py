@@ -134,7 +134,7 @@ async def connect(
     if seconds is not None:
         try:
             await dialer.connected(seconds)
-        except (PeerRefused, Unreachable, asyncio.CancelledError):
+        except PeerRefused, Unreachable, asyncio.CancelledError:
             await dialer.close()
             raise
     return dialer

@@ -270,7 +270,7 @@ async def _wait_for_turn(actor: Ref[Any]) -> bool:
     """Wait until ``actor`` has taken all messages sent to it before. Returns False if that is not known."""
     try:
         await actor.ask(Turn(), timeout=TURN_SECONDS)
-    except (AskTimeout, Down, MailboxFull):  # After a ``Down`` the stand-in ends.
+    except AskTimeout, Down, MailboxFull:  # After a ``Down`` the stand-in ends.
         return False
     return True
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from actors._core import current
 from actors._core.asks import DOWN
@@ -24,14 +24,12 @@ if TYPE_CHECKING:
     from actors.remoting.peer import Peer
     from actors.remoting.remoting import Remoting
 
-P = TypeVar("P")
-R = TypeVar("R")
 
 MAX_WIRE_SECONDS = 9e8
 """The timeout, 28 years, that another node is told for an ask without one. The protocol allows less than 1e9."""
 
 
-class RemoteRef(Ref[P]):
+class RemoteRef[P](Ref[P]):
     """The address of an actor on another node. Each message uses the connection that exists when it is sent."""
 
     __slots__ = ("_encoded_path", "_node", "_peer", "_remoting")
@@ -63,7 +61,7 @@ class RemoteRef(Ref[P]):
         """Like ``tell_nowait``: a message to another node is copied in any case."""
         return self.tell_nowait(message)
 
-    async def ask(
+    async def ask[R](
         self,
         message: AskOf[P, R],
         timeout: float | None = DEFAULT_ASK_SECONDS,

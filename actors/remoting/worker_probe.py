@@ -12,7 +12,6 @@ import socket
 import threading
 from contextlib import suppress
 from typing import Any
-from weakref import WeakKeyDictionary
 
 from actors._core import current
 from actors._core.cell import Cell
@@ -23,8 +22,6 @@ BLOCKED_SECONDS = 1.0
 ANSWER_SECONDS = 4.0
 """A worker whose thread does not answer in this time is stopped, or runs compiled code that holds the GIL."""
 BLOCKS, DOES_NOT_BLOCK = b"y", b"n"
-
-_task_creators: WeakKeyDictionary[asyncio.Future[Any], str] = WeakKeyDictionary()
 
 
 class WorkerProbe:
@@ -84,19 +81,5 @@ def find_task_owner(system: Runtime, task: asyncio.Task[Any] | None) -> Cell | N
     if task is None:
         return None
     owners = (cell for cell in list(system.cells.values()) if task is cell.worker or task in (cell.tasks or ()))
-    return next(owners, None) or system.cells.get(_task_creators.get(task, "/"))
-
-
-def track_task_owners(loop: asyncio.AbstractEventLoop) -> None:
-    """Record which actor creates each task, as with ``asyncio.gather``. Python 3.11 hides the context of a task."""
-    factory: Any = loop.get_task_factory()
-
-    def create_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> Any:
-        options = {name: value for name, value in options.items() if value is not None}
-        task = factory(loop, coroutine, **options) if factory else asyncio.Task(coroutine, loop=loop, **options)
-        context = options.get("context")
-        if (cell := current.actor.get() if context is None else context.get(current.actor)) is not None:
-            _task_creators[task] = cell.path
-        return task
-
-    loop.set_task_factory(create_task)
+    creator = task.get_context().get(current.actor)  # as of a task of ``asyncio.gather``
+    return next(owners, None) or (creator and system.cells.get(creator.path))

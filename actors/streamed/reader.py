@@ -5,15 +5,13 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from contextlib import suppress
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from actors._core.slips import build_seconds_error
 from actors.errors import AskTimeout, Refused, Unpackable
 from actors.message import Streamed
 from actors.remoting.errors import UNREADABLE
 from actors.streamed.slot import WINDOW_BYTES, WINDOW_ITEMS, Grant, StreamAsk, get_item_codec
-
-T = TypeVar("T")
 
 
 class ItemBuffer(StreamAsk):
@@ -63,7 +61,7 @@ class ItemBuffer(StreamAsk):
         return bool(self.items)
 
 
-class StreamReader(Generic[T]):
+class StreamReader[T]:
     """The result of ``Ref.stream`` and of ``BlockingRef.stream``, and the iterator that its block gets."""
 
     def __init__(self, ref: Any, message: Any, timeout: float | None, *, urgent: bool) -> None:

@@ -10,9 +10,7 @@ import asyncio
 import math
 import random
 from collections.abc import Coroutine
-from typing import Any, NoReturn, TypeVar
-
-T = TypeVar("T")
+from typing import Any, NoReturn
 
 EPOCH = 1_767_225_600.0
 """Initial wall-clock time of a deterministic loop: 2026-01-01T00:00:00Z."""
@@ -170,7 +168,7 @@ def _get_callback_name(function: Any) -> str:
     return str(getattr(function, "__qualname__", function))
 
 
-def run(main: Coroutine[Any, Any, T], *, seed: int = 0, shuffle: bool = True) -> T:
+def run[T](main: Coroutine[Any, Any, T], *, seed: int = 0, shuffle: bool = True) -> T:
     """Run ``main`` on a new deterministic loop. The same seed gives the same run."""
     with asyncio.Runner(loop_factory=lambda: DeterministicLoop(seed, shuffle=shuffle)) as runner:
         return runner.run(main)

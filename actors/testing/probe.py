@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from typing import Any, TypeVar
+from typing import Any
 
 from actors.actor import Actor
 from actors.clock import Clock
 from actors.message import Ask
 from actors.ref import Ref
 from actors.system import System
-
-T = TypeVar("T")
 
 MAX_MESSAGES = 4096
 """Messages kept by a probe; beyond that the oldest are dropped."""
@@ -35,7 +33,7 @@ class Probe:
         probe.ref = await system.spawn(_ProbeActor, probe, reply, name=name)
         return probe
 
-    async def get(self, kind: type[T], seconds: float = 5.0) -> T:
+    async def get[T](self, kind: type[T], seconds: float = 5.0) -> T:
         """Remove and return the oldest message of type ``kind``, waiting for it if necessary.
 
         Raises ``TimeoutError``, which lists the messages that arrived instead.
@@ -61,7 +59,7 @@ class Probe:
         """Record the end of the instance at ``ref`` as a ``Down`` message."""
         await self.ref.ask(Watch(ref))
 
-    def _pop_message(self, kind: type[T]) -> T | None:
+    def _pop_message[T](self, kind: type[T]) -> T | None:
         for message in self.messages:
             if isinstance(message, kind):
                 self.messages.remove(message)

@@ -7,15 +7,11 @@ import contextvars
 import threading
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, suppress
-from typing import Generic, TypeVar
 
 from actors.threaded.portal import Portal
 
-T = TypeVar("T")
-P = TypeVar("P", bound=Portal)
 
-
-class LoopThread(Generic[T, P]):
+class LoopThread[T, P: Portal]:
     """Enters ``create()`` in a new thread, which inherits no context variables. Raises what entering raises."""
 
     value: T

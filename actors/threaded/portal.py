@@ -8,9 +8,7 @@ import os
 import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import CancelledError, Future
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class Portal:
@@ -36,12 +34,12 @@ class Portal:
         if os.getpid() != self._process_id:
             raise RuntimeError(self.fork_message)
 
-    def call(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def call[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         """Block until the loop has run ``coroutine``. Raises an error if the loop cannot do so."""
         self._check_call(coroutine)
         return self._wait_for_result(coroutine)
 
-    async def call_async(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    async def call_async[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         """Like ``call``, for a caller on any event loop."""
         if self.is_caller_inside():
             return await coroutine
@@ -50,7 +48,7 @@ class Portal:
             return self._wait_for_result(coroutine)
         return await self._await_result(coroutine)
 
-    def call_function(self, function: Callable[[], T]) -> T:
+    def call_function[T](self, function: Callable[[], T]) -> T:
         """Call a plain function while the loop runs nothing else."""
 
         async def call_on_loop() -> T:
@@ -81,7 +79,7 @@ class Portal:
             coroutine.close()
             raise
 
-    def _wait_for_result(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def _wait_for_result[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         future = self._submit(coroutine)
         try:
             return future.result()
@@ -92,7 +90,7 @@ class Portal:
         finally:
             future.cancel()  # An interrupted caller must not leave its call running.
 
-    async def _await_result(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    async def _await_result[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         try:
             return await asyncio.wrap_future(self._submit(coroutine))
         except asyncio.CancelledError:
@@ -101,7 +99,7 @@ class Portal:
                 raise
             raise self._build_stopped_error() from None
 
-    def _submit(self, coroutine: Coroutine[Any, Any, T]) -> Future[T]:
+    def _submit[T](self, coroutine: Coroutine[Any, Any, T]) -> Future[T]:
         try:
             future = self._create_context().run(asyncio.run_coroutine_threadsafe, coroutine, self.loop)
         except RuntimeError:  # The loop was closed a moment ago.

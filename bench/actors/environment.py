@@ -12,7 +12,6 @@ from bench.actors.libraries import PEERS, Library
 ROOT = Path(__file__).parents[2]
 CACHE = ROOT / ".cache" / "bench-actors"
 INSTALL_SECONDS = 600.0
-NEWEST_PYTHON = (3, 13)
 
 
 class Unavailable(Exception):
@@ -35,25 +34,12 @@ def _ensure_environment(library: Library) -> Path:
     if marker.exists():
         return python
     shutil.rmtree(home, ignore_errors=True)
-    _run_setup_command([_find_interpreter(library.python), "-m", "venv", str(home)])
+    _run_setup_command([sys.executable, "-m", "venv", str(home)])
     _run_setup_command(
         [str(python), "-m", "pip", "install", "--quiet", "--disable-pip-version-check", library.package, "uvloop"]
     )
     marker.touch()
     return python
-
-
-def _find_interpreter(oldest: tuple[int, int]) -> str:
-    """The oldest sufficient interpreter: this one, one on the PATH, or one of pyenv."""
-    if sys.version_info[:2] >= oldest:
-        return sys.executable
-    for minor in range(oldest[1], NEWEST_PYTHON[1] + 1):
-        name = f"python{oldest[0]}.{minor}"
-        pyenv = sorted((Path.home() / ".pyenv" / "versions").glob(f"{oldest[0]}.{minor}.*/bin/{name}"))
-        executable = str(pyenv[-1]) if pyenv else shutil.which(name)
-        if executable is not None:
-            return executable
-    raise Unavailable(f"needs Python {oldest[0]}.{oldest[1]}, found only {sys.version.split()[0]}")
 
 
 def _build_erlang_command(library: Library, runs: int, cases: list[str]) -> list[str]:

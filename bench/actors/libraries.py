@@ -23,28 +23,25 @@ class Library:
     package: str = ""
     """Its name on PyPI; empty for Podium."""
     loop: str = "asyncio"
-    python: tuple[int, int] = (3, 11)
-    """The oldest version that it supports."""
     remark: str = ""
 
 
 LIBRARIES = (
     Library("podium", "with_podium.py", remark="msgpack mailboxes, bounds, supervision"),
     Library("podium, uvloop", "with_podium.py", loop="uvloop", remark="msgpack mailboxes, bounds, supervision"),
-    Library("async-pykka", "with_async_pykka.py", "async-pykka", python=(3, 12), remark="by reference, no supervision"),
+    Library("async-pykka", "with_async_pykka.py", "async-pykka", remark="by reference, no supervision"),
     Library(
         "everything-is-an-actor",
         "with_everything.py",
         "everything-is-an-actor",
-        python=(3, 12),
         remark="by reference, supervision",
     ),
-    Library("lapinbeam", "with_lapinbeam.py", "lapinbeam", python=(3, 12), remark="by reference, unbounded"),
-    Library("casty", "with_casty.py", "casty", python=(3, 12), remark="serialized, virtual actors, core in Rust"),
-    Library("xoscar", "with_xoscar.py", "xoscar", python=(3, 12), remark="by reference in a process"),
-    Library("xoscar, uvloop", "with_xoscar.py", "xoscar", loop="uvloop", python=(3, 12), remark="as above"),
-    Library("pykka", "with_pykka.py", "pykka", python=(3, 12), remark="by reference, a thread for each actor"),
-    Library("thespian", "with_thespian.py", "thespian", python=(3, 12), remark="by reference, synchronous"),
-    Library("ray", "with_ray.py", "ray", python=(3, 12), remark="a process for each actor"),
+    Library("lapinbeam", "with_lapinbeam.py", "lapinbeam", remark="by reference, unbounded"),
+    Library("casty", "with_casty.py", "casty", remark="serialized, virtual actors, core in Rust"),
+    Library("xoscar", "with_xoscar.py", "xoscar", remark="by reference in a process"),
+    Library("xoscar, uvloop", "with_xoscar.py", "xoscar", loop="uvloop", remark="as above"),
+    Library("pykka", "with_pykka.py", "pykka", remark="by reference, a thread for each actor"),
+    Library("thespian", "with_thespian.py", "thespian", remark="by reference, synchronous"),
+    Library("ray", "with_ray.py", "ray", remark="a process for each actor"),
     Library("erlang", "bench.erl", remark="processes, copied from heap to heap"),
 )

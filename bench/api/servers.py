@@ -95,7 +95,7 @@ def _create_when_ready(server: ApiServerUnderLoad, path: str, body: dict[str, An
         try:
             server.post(path, body)
             return
-        except (OSError, urllib.error.URLError):
+        except OSError, urllib.error.URLError:
             if time.monotonic() > deadline:
                 raise
             time.sleep(0.2)

@@ -11,7 +11,7 @@ from bench.counts.counting import count_work
 from bench.counts.workloads import IMPORT_WORKLOADS, WORKLOADS
 
 BUDGET_FILE = Path(__file__).with_name("budget.json")
-BUDGET_PYTHON = (3, 11)
+BUDGET_PYTHON = (3, 14)
 TOLERANCE = 0.03
 
 

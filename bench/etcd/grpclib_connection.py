@@ -47,7 +47,7 @@ class GrpclibConnection:
 
     async def stream_responses(
         self, method: str, request: bytes, token: str, on_data: Callable[[], None]
-    ) -> AsyncGenerator[list[bytes], None]:
+    ) -> AsyncGenerator[list[bytes]]:
         """Like Podium's client, yields the responses that have arrived together as one list."""
         queue: asyncio.Queue[bytes] = asyncio.Queue()
 

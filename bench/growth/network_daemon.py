@@ -10,7 +10,7 @@ import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import aiohttp
 from aiohttp import web
@@ -22,8 +22,6 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import SERVICEACCOUNTS, SERVICES
 from orchestrator.client.kubeconfig import load_kubeconfig
-
-T = TypeVar("T")
 
 TIMEOUT_SECONDS = 120.0
 FIRST_POLL_SECONDS, MAX_POLL_SECONDS = 0.02, 0.5
@@ -38,7 +36,7 @@ PREPARE_NETWORK = f"""
 """Hides other daemons, gives the pods a bridge, and lets one server answer at the addresses of all endpoints."""
 
 
-async def poll(read: Callable[[], Awaitable[T]]) -> T:
+async def poll[T](read: Callable[[], Awaitable[T]]) -> T:
     """Wait until ``read`` succeeds and returns a true value."""
     seconds = FIRST_POLL_SECONDS
     async with asyncio.timeout(TIMEOUT_SECONDS):

@@ -6,7 +6,6 @@ The data is from ``test/integration/scheduler_perf/*/performance-config.yaml`` o
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import TypeAlias
 
 MOON_ZONES = ("moon-1", "moon-2", "moon-3")
 
@@ -62,7 +61,7 @@ class Delete:
     per_second: float
 
 
-Step: TypeAlias = Nodes | Namespaces | Pods | Service | Churn | Delete
+type Step = Nodes | Namespaces | Pods | Service | Churn | Delete
 
 
 @dataclass(frozen=True, slots=True)

@@ -113,7 +113,7 @@ async def _retry_until_success(send_request: Callable[[], Awaitable[Any]], began
         try:
             await send_request()
             return
-        except (StatusError, TransportError):
+        except StatusError, TransportError:
             _check_timeout(began)
             await asyncio.sleep(POLL_SECONDS)
 

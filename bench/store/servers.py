@@ -132,7 +132,7 @@ def _wait_until_healthy(process: subprocess.Popen[bytes], url: str) -> None:
             with urllib.request.urlopen(f"{url}/health", timeout=1) as response:
                 if b"true" in response.read():
                     return
-        except (urllib.error.URLError, OSError):
+        except urllib.error.URLError, OSError:
             time.sleep(0.05)
     raise RuntimeError(f"{url} did not come up")
 

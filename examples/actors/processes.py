@@ -24,7 +24,7 @@ async def primes(router: Ref[Any], block: int) -> int:
     while True:
         try:
             return await router.ask(Primes(block * BLOCK, (block + 1) * BLOCK), timeout=60.0)
-        except (Down, AskTimeout, Refused):
+        except Down, AskTimeout, Refused:
             await asyncio.sleep(0.05)
 
 

@@ -138,7 +138,7 @@ class Saga(StateMachine):
         while True:
             try:
                 return await service.ask(message)
-            except (Down, AskTimeout):
+            except Down, AskTimeout:
                 await self.context.clock.sleep(0.01)
 
 

@@ -28,7 +28,7 @@ def parse_certificates(text: str) -> list[Certificate]:
             raise ValueError(f"entry {position} has PEM block headers")
         try:
             certificates.append(x509.load_der_x509_certificate(base64.b64decode(body)))
-        except (ValueError, x509.InvalidVersion):
+        except ValueError, x509.InvalidVersion:
             raise ValueError(f"entry {position} does not parse as X.509") from None
     return certificates
 

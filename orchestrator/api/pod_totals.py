@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 from itertools import product
-from typing import TypeVar
 
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
@@ -14,8 +13,6 @@ from orchestrator.apimachinery.quantity import Quantity
 POD_LEVEL_PREFIXES = ("cpu", "memory", "hugepages-")
 """The name prefixes of the resources that can be set at pod level."""
 RESIZABLE = ("cpu", "memory")
-
-Amount = TypeVar("Amount", Quantity, int)
 
 
 def sum_pod_resources(spec: Object) -> Object:
@@ -32,7 +29,9 @@ def sum_pod(spec: Object, part: str) -> dict[str, Quantity]:
     return sums
 
 
-def sum_containers(spec: Object, read_amounts: Callable[[Object], dict[str, Amount]]) -> dict[str, Amount]:
+def sum_containers[Amount: (Quantity, int)](
+    spec: Object, read_amounts: Callable[[Object], dict[str, Amount]]
+) -> dict[str, Amount]:
     """The most that the containers have at one time. A sidecar runs beside all containers that start after it."""
     total: dict[str, Amount] = {}
     for container in spec.get("containers") or ():
@@ -123,6 +122,6 @@ def _read_amounts(holder: Object, part: str) -> dict[str, Quantity]:
     return {name: Quantity.parse(value) for name, value in ((holder.get("resources") or {}).get(part) or {}).items()}
 
 
-def add_amounts(sums: dict[str, Amount], amounts: dict[str, Amount]) -> None:
+def add_amounts[Amount: (Quantity, int)](sums: dict[str, Amount], amounts: dict[str, Amount]) -> None:
     for name, value in amounts.items():
         sums[name] = sums[name] + value if name in sums else value

@@ -10,24 +10,20 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable
 from functools import lru_cache, wraps
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 TEXT_BYTES = 512
 """The ``entry_bytes`` for names, labels and other short text."""
 PART_BYTES = 4096
 """The ``entry_bytes`` for the encoded parts of objects, and for expressions."""
 
-K = TypeVar("K")
-V = TypeVar("V")
-V_co = TypeVar("V_co", covariant=True)
 
-
-class CachedFunction(Protocol[V_co]):
+class CachedFunction[V_co](Protocol):
     def __call__(self, *args: Any, **options: Any) -> V_co: ...
     def cache_clear(self) -> None: ...
 
 
-def bounded_cache(entries: int, entry_bytes: int = TEXT_BYTES) -> Callable[[Callable[..., V]], CachedFunction[V]]:
+def bounded_cache[V](entries: int, entry_bytes: int = TEXT_BYTES) -> Callable[[Callable[..., V]], CachedFunction[V]]:
     """Like ``lru_cache``, and as fast on a hit. The size of an entry is that of its positional arguments."""
 
     def decorate(function: Callable[..., V]) -> CachedFunction[V]:
@@ -51,7 +47,7 @@ def bounded_cache(entries: int, entry_bytes: int = TEXT_BYTES) -> Callable[[Call
     return decorate
 
 
-class BoundedDict(OrderedDict[K, V]):
+class BoundedDict[K, V](OrderedDict[K, V]):
     """A dictionary that drops its oldest entry when it is full. Add entries only with ``put``."""
 
     def __init__(self, entries: int, entry_bytes: int = TEXT_BYTES) -> None:

@@ -8,11 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Mapping
 from itertools import count, product
-from typing import Generic, TypeVar
 
 from orchestrator.apimachinery.selectors import Selector
-
-T = TypeVar("T", bound=Hashable)
 
 MAX_PATH_LENGTH = 16
 MAX_PATHS = 256
@@ -37,7 +34,7 @@ def _list_clauses(selector: Selector, namespace: str | None) -> list[list[_Term]
     return clauses
 
 
-class LabelIndex(Generic[T]):
+class LabelIndex[T: Hashable]:
     """Items with labels. A query checks only the items that meet its rarest requirement."""
 
     def __init__(self) -> None:
@@ -86,7 +83,7 @@ class LabelIndex(Generic[T]):
         return len(self._entries)
 
 
-class _TrieNode(Generic[T]):
+class _TrieNode[T: Hashable]:
     __slots__ = ("children", "items")
 
     def __init__(self) -> None:
@@ -103,7 +100,7 @@ class _TrieNode(Generic[T]):
             del self.children[path[0]]
 
 
-class SelectorIndex(Generic[T]):
+class SelectorIndex[T: Hashable]:
     """Items with a selector, in a trie of the required labels. Labels that many selectors share slow no query."""
 
     def __init__(self) -> None:

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 MANIFEST_SUFFIXES = (".json", ".yaml", ".yml")
-T = TypeVar("T")
 
 
-def read_config_file(path: Path, document_type: type[T], api_version: str, kind: str) -> T:
+def read_config_file[T](path: Path, document_type: type[T], api_version: str, kind: str) -> T:
     """Read a YAML file into ``document_type``. The document must have this ``api_version`` and ``kind``.
 
     Raises ValueError, whose message names the file and the field.

@@ -15,7 +15,7 @@ import traceback
 from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent import futures
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from actors import Clock
 from orchestrator.apimachinery.work_budget import BudgetSpent, WorkBudget
@@ -27,8 +27,6 @@ SLICE_BYTES = 512 * 1024
 """A slice of a list ends at ``SLICE_ITEMS`` objects or at this size."""
 POLL_SECONDS = 1.0
 """How often a worker that waits for the loop checks whether its server has stopped."""
-
-T = TypeVar("T")
 
 
 class _Worker(threading.local):
@@ -53,7 +51,7 @@ class Offloader:
         self._threads = futures.ThreadPoolExecutor(MAX_THREADS, "offloaded")
         self._is_closed = False
 
-    async def run(self, function: Callable[..., T], *args: Any) -> T:
+    async def run[T](self, function: Callable[..., T], *args: Any) -> T:
         """Call the function on the loop, and again in a thread if it spends its budget. It must have no side effect."""
         try:
             with WorkBudget():
@@ -62,7 +60,7 @@ class Offloader:
             pass
         return await self.run_in_thread(function, *args)
 
-    async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
+    async def run_in_thread[T](self, function: Callable[..., T], *args: Any) -> T:
         """Call the function in a worker thread. It may use the state of its actor only through ``call_on_loop``."""
         if self._is_simulated:
             await asyncio.tasks.sleep(0)
@@ -74,7 +72,7 @@ class Offloader:
         self._is_closed = True
         self._threads.shutdown(wait=False, cancel_futures=True)
 
-    def _run_as_worker(self, function: Callable[..., T], args: tuple[Any, ...]) -> T:
+    def _run_as_worker[T](self, function: Callable[..., T], args: tuple[Any, ...]) -> T:
         _worker.offloader = self
         try:
             return function(*args)
@@ -84,7 +82,7 @@ class Offloader:
         finally:
             _worker.offloader = None
 
-    def wait_for_loop(self, function: Callable[..., T], args: tuple[Any, ...]) -> T:
+    def wait_for_loop[T](self, function: Callable[..., T], args: tuple[Any, ...]) -> T:
         """Let the loop call the function, and block the current worker until the function returns."""
         outcome: futures.Future[T] = futures.Future()
 
@@ -103,13 +101,13 @@ class Offloader:
         raise futures.CancelledError
 
 
-def call_on_loop(function: Callable[..., T], *args: Any) -> T:
+def call_on_loop[T](function: Callable[..., T], *args: Any) -> T:
     """Call a function that uses the state of an actor, from the loop or from a worker of that actor."""
     offloader = _worker.offloader
     return function(*args) if offloader is None else offloader.wait_for_loop(function, args)
 
 
-async def iter_slices(items: Sequence[T], measure: Callable[[T], int]) -> AsyncIterator[Sequence[T]]:
+async def iter_slices[T](items: Sequence[T], measure: Callable[[T], int]) -> AsyncIterator[Sequence[T]]:
     """Yield a list in slices, and let other tasks run between two slices. ``measure`` returns the bytes of an item."""
     start = size = 0
     for position, item in enumerate(items):

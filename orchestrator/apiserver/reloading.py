@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from actors import Clock
 from actors.log import Log
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 
 CHECK_SECONDS = 5.0
 """How often a file is read."""
-T = TypeVar("T")
 RELOAD = BackgroundWork(
     "configuration-reload",
     "a changed configuration file is not in force",
@@ -31,7 +30,7 @@ RELOAD = BackgroundWork(
 log = Log(name="orchestrator.apiserver")
 
 
-async def watch_config_file(path: Path, load: Callable[[Path], T], use: Callable[[T], None], clock: Clock) -> None:
+async def watch_config_file[T](path: Path, load: Callable[[Path], T], use: Callable[[T], None], clock: Clock) -> None:
     """Call ``use`` with what the file says now, and again after each change. ``load`` raises ValueError."""
     last_content, content_error = b"", ""
     while True:
@@ -57,7 +56,7 @@ def _read_file_content(path: Path) -> tuple[bytes, str]:
         return b"", str(error)
 
 
-def _apply_config_file(path: Path, load: Callable[[Path], T], use: Callable[[T], None], *, is_reload: bool) -> str:
+def _apply_config_file[T](path: Path, load: Callable[[Path], T], use: Callable[[T], None], *, is_reload: bool) -> str:
     """Returns the error, or "" if the file is in force."""
     try:
         use(load(path))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Mapping, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -44,7 +44,6 @@ RANGE_SLICE_BYTES = 1024 * 1024
 NO_LEASE = "lease"
 """The error code for a lease that has expired or was revoked."""
 
-R = TypeVar("R")
 
 COMPACTED = "The resourceVersion for the provided watch is too old."
 COMPACTED_LIST = "The resourceVersion for the provided list is too old."
@@ -194,7 +193,7 @@ class StoreClient:
     async def tell(self, message: WatchControl) -> None:
         await self._store.tell(message)
 
-    async def _await_reply(self, reply: Awaitable[R]) -> R:
+    async def _await_reply[R](self, reply: Awaitable[R]) -> R:
         try:
             return await reply
         except Refused as refused:

@@ -6,7 +6,7 @@ import ssl
 from collections.abc import Mapping
 from functools import cached_property
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -17,8 +17,6 @@ from orchestrator.client.kubeconfig import ClusterAccess, load_kubeconfig
 
 RETRY_SECONDS = (0.5, 0.75, 1.125, 1.6875)
 """The pauses between kube-apiserver's five attempts of a review, without their jitter."""
-
-T = TypeVar("T")
 
 
 class WebhookService:
@@ -45,7 +43,7 @@ class WebhookService:
             self._access.server, self._tls_context, seconds, content, self._build_auth_headers()
         )
 
-    async def request_review(
+    async def request_review[T](
         self, outbound: OutboundClient, review: Mapping[str, Any], seconds: float, kind: type[T]
     ) -> T:
         """Send a review to the webhook and return the status in its response. Raises ``CallError``."""

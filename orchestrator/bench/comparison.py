@@ -19,7 +19,6 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cache
 from itertools import accumulate, combinations_with_replacement
-from typing import TypeVar
 
 FALSE_ALARM_RATE = 0.01
 """The highest probability that a comparison of equal configurations claims a difference."""
@@ -75,9 +74,6 @@ class CountVerdict:
         return self.is_different or max(-self.low, self.high) <= (NEGLIGIBLE_RATIO - 1) * self.baseline
 
 
-V = TypeVar("V")
-
-
 def run_pairs(
     measure: Callable[[int], float], max_pairs: int, generator: random.Random
 ) -> tuple[list[tuple[float, float]], Verdict]:
@@ -92,7 +88,7 @@ def run_count_pairs(
     return _run_until_judged(_judge_counts, measure, max_pairs, generator)
 
 
-def _run_until_judged(
+def _run_until_judged[V](
     judge: Callable[[Sequence[tuple[float, float]], int], V | None],
     measure: Callable[[int], float],
     max_pairs: int,

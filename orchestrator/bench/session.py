@@ -9,7 +9,7 @@ import time
 from collections import defaultdict
 from collections.abc import Awaitable
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.bench.burner.readiness import describe_unschedulable_pods
@@ -33,7 +33,6 @@ STUCK_SECONDS = 300.0
 UNSCHEDULABLE_SECONDS = 5.0
 """The benchmark fails when pods fit on no node and nothing has changed for this long."""
 PAGE_SIZE = 500
-R = TypeVar("R")
 
 
 @dataclass(slots=True)
@@ -100,7 +99,7 @@ class BenchmarkSession:
             await self.time_request(verb, request)
         await asyncio.sleep(PROBE_SECONDS)
 
-    async def time_request(self, verb: str, request: Awaitable[R]) -> R:
+    async def time_request[R](self, verb: str, request: Awaitable[R]) -> R:
         """Await a response and record its latency."""
         began = time.perf_counter()
         response = await request

@@ -126,5 +126,5 @@ def _fetch_http_status(url: str) -> Any:
     try:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=2) as response:
             return response.status
-    except (urllib.error.URLError, OSError):
+    except urllib.error.URLError, OSError:
         return None

@@ -57,7 +57,7 @@ def load_start_options(data_dir: Path) -> StartOptions:
     has started."""
     try:
         stored = json.loads((data_dir / FILE).read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
     options = {name: stored[name] for name in OPTIONS if name in stored} if isinstance(stored, dict) else {}
     if isinstance(options.get("place"), str):  # Releases up to 0.7.0 accepted "door" for the HTTP server.

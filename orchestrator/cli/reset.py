@@ -10,7 +10,7 @@ from collections.abc import Coroutine
 from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from orchestrator.cli.backup import DEFAULT_DIRECTORY
 from orchestrator.cli.backup.errors import BackupError
@@ -48,8 +48,6 @@ IDENTIFYING_FILES = (
     *(datadir.DELETION_MARKER, KIND_NAME_FILE),
 )
 """One of these files must exist, because any directory can have entries such as ``volumes`` or ``history``."""
-
-Result = TypeVar("Result")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -237,7 +235,7 @@ async def _delete_folders(directories: list[Path], paths: list[Path]) -> None:
     await delete_trees(folders, next((engine for engine in engines if engine is not None), None))
 
 
-def _run_cleanup(step: Coroutine[Any, Any, Result]) -> Result:
+def _run_cleanup[Result](step: Coroutine[Any, Any, Result]) -> Result:
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
     try:

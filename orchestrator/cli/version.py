@@ -53,6 +53,6 @@ def describe_server(options: argparse.Namespace) -> str:
         kubernetes = f"Kubernetes {connection.get('/version').get('gitVersion', 'of an unknown version')}"
         try:
             podium = f"{connection.get(CLUSTER_INFO_PATH)['version']} · "
-        except (ApiError, KeyError):
+        except ApiError, KeyError:
             podium = ""
         return f"server {podium}{connection.access.server} · {kubernetes}"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 import msgspec
 
@@ -16,7 +16,6 @@ from orchestrator.client.view import PartDecoder, View
 
 Index = Callable[[View], Iterable[str]]
 """A pure function that returns the values under which an index holds a view."""
-F = TypeVar("F", bound=Index)
 SelectorReader = Callable[[View], selectors.Selector]
 """A pure, module-level function that returns an object's selector. It reads neither metadata nor status."""
 
@@ -45,13 +44,13 @@ def _get_qualified_name(function: Index) -> str:
     return f"{getattr(function, '__module__', '')}.{getattr(function, '__qualname__', repr(function))}"
 
 
-def mark_metadata_index(function: F) -> F:
+def mark_metadata_index[F: Index](function: F) -> F:
     """Declare that an index function reads only ``View.meta``: names, labels, owners and the like."""
     _METADATA_INDEX_NAMES.add(_get_qualified_name(function))
     return function
 
 
-def mark_spec_index(function: F) -> F:
+def mark_spec_index[F: Index](function: F) -> F:
     """Declare that an index function reads metadata and spec, but not the status."""
     _SPEC_INDEX_NAMES.add(_get_qualified_name(function))
     return function

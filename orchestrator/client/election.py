@@ -211,7 +211,7 @@ class LeaderElector(Actor):
                 spec = {**lease["spec"], "leaseDurationSeconds": 1}
                 del spec["holderIdentity"]
                 await self._client.update(LEASES, {**lease, "spec": spec})
-        except (StatusError, TransportError):
+        except StatusError, TransportError:
             return
 
     def _build_lease(self, spec: Object, *, transitions: int) -> Object:

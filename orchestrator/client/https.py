@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from typing import TypeVar
 from urllib.parse import urlencode
 
 import aiohttp
@@ -50,8 +49,6 @@ OBJECT_VERBS = (Verb.GET, Verb.UPDATE, Verb.PATCH, Verb.DELETE)
 NOT_SENT_ERRORS = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)
 UNAVAILABLE = 503
 """HTTP code of a server that cannot reach its store or is stopping. Later requests go to another server."""
-
-R = TypeVar("R")
 
 
 class HttpSubscription:
@@ -134,7 +131,9 @@ class HttpTransport:
 
         return await self._call_with_failover("get", True, send)
 
-    async def _call_with_failover(self, operation: str, safe: bool, send: Callable[[ClusterAccess], Awaitable[R]]) -> R:
+    async def _call_with_failover[R](
+        self, operation: str, safe: bool, send: Callable[[ClusterAccess], Awaitable[R]]
+    ) -> R:
         """Try the servers in turn. ``safe`` says that the request may be repeated. Raises ``TransportError``."""
         for remaining in reversed(range(1 + len(self._access.others))):
             if self._access.plugin is not None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable
-from typing import TypeVar
 
 from actors import AskCycle, AskTimeout, Down, MailboxFull, Ref, Refused
 from actors._core import current
@@ -29,8 +28,6 @@ READ_VERBS = (Verb.GET, Verb.LIST)
 READ_ATTEMPTS = 3
 """The most attempts for a read if the API server ends before it answers. A retry waits for the restarted server."""
 UNAVAILABLE = 503
-
-R = TypeVar("R")
 
 
 class MailboxSubscription:
@@ -126,7 +123,7 @@ class MailboxTransport:
         return await _await_reply(self.api.ask(message, timeout=self._timeout), operation)
 
 
-async def _await_reply(pending: Awaitable[R], operation: str) -> R:
+async def _await_reply[R](pending: Awaitable[R], operation: str) -> R:
     try:
         return await pending
     except (AskTimeout, Down, MailboxFull, AskCycle, Refused) as failure:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable
 from sys import intern
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -23,8 +23,6 @@ MAX_SHARED_BYTES = 1 << 20
 
 The parts of deleted objects stay until newer parts displace them, and Endpoints or ConfigMaps can be large.
 """
-
-T = TypeVar("T")
 
 
 class Owner(msgspec.Struct, frozen=True, gc=False):
@@ -228,7 +226,7 @@ class View:
         """The whole object as a new dict, which the caller may modify."""
         return self.encoded.decode()
 
-    def memoize(self, derive: Callable[[View], T]) -> T:
+    def memoize[T](self, derive: Callable[[View], T]) -> T:
         """The result of ``derive`` for this view, computed once. ``derive`` must be a pure, module-level function."""
         entry = self._memoized
         while entry is not None:

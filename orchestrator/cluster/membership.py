@@ -117,7 +117,7 @@ class QuorumGate(Actor):
             try:
                 await self._store.ask(Get([]), ASK_SECONDS)
                 return
-            except (Refused, AskTimeout, Down):
+            except Refused, AskTimeout, Down:
                 if attempt.bit_count() == 1:
                     self.context.log.warning("waiting for a majority of the members")
                 await self.context.clock.sleep(0.2)
@@ -139,7 +139,7 @@ class RaftPeerSender:
         try:
             # Urgent messages overtake client requests, so a busy leader still sends its heartbeats in time.
             store.tell_nowait(FromMember(frame), urgent=True)
-        except (FrameTooLarge, Unpackable):
+        except FrameTooLarge, Unpackable:
             return
 
     def is_connected(self, member: int) -> bool:

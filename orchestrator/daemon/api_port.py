@@ -18,7 +18,7 @@ def read_last_port(data_dir: Path) -> int:
     """The port at which the daemon of ``data_dir`` last served; 0 if the port is unknown."""
     try:
         port = int((data_dir / PORT_FILE).read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
     return port if 0 < port < 2**16 else 0
 

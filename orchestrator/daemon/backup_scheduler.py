@@ -142,7 +142,7 @@ def read_last_backup(cluster_dir: Path) -> float:
     """The stored time of the last backup; 0 if the file is missing or damaged."""
     try:
         return float(int((cluster_dir / LAST_BACKUP_FILE).read_text()))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0.0
 
 

@@ -132,7 +132,7 @@ def read_record(data_dir: Path) -> DaemonRecord | None:
     """The record of the daemon that runs in ``data_dir``; None if there is none, or only the record of a dead one."""
     try:
         record = DaemonRecord(**json.loads(record_path(data_dir).read_text()))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return None
     return record if record.is_alive() else None
 
@@ -141,7 +141,7 @@ def read_process_id(data_dir: Path) -> int | None:
     """The pid of the daemon of ``data_dir``, whether it is starting or running; None if there is no such process."""
     try:
         pid, start_ticks = json.loads((data_dir / PROCESS_FILE).read_text())
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return None
     return int(pid) if process_start_ticks(pid) == start_ticks else None
 

@@ -157,7 +157,7 @@ class ClusterEntries:
             return is_issued_by(pem, authority.decode()) and read_subject(pem) == read_subject(
                 base64.b64decode(current)
             )
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             return False
 
 

@@ -40,7 +40,7 @@ def find_predecessors(data_dir: Path, record: IncarnationRecord, urls: Collectio
     try:
         keyring = KeyDirectory(data_dir / "pki").read_keyring()
         authorities = keyring.format_authorities()
-    except (PkiError, OSError, ValueError):
+    except PkiError, OSError, ValueError:
         return []  # The start and the renewal of the keys name the damaged file.
     with ThreadPoolExecutor(len(urls)) as pool:
         reports = filter(None, pool.map(lambda url: probe_server(url, authorities, keyring.retired), urls))

@@ -146,7 +146,7 @@ class SuccessionCheck:
             authorities = keyring.format_authorities()
             if not list_ca_hashes(authorities):
                 return None
-        except (PkiError, OSError, ValueError):
+        except PkiError, OSError, ValueError:
             return None  # The start and the renewal of the keys name the damaged file.
         with ThreadPoolExecutor(len(urls)) as pool:
             reports = list(filter(None, pool.map(lambda url: probe_server(url, authorities, keyring.retired), urls)))
@@ -198,7 +198,7 @@ class SuccessionCheck:
         try:
             keys = load_keys(key_file) if key_file else None
             machine = asyncio.run(load_log_state(str(self._data_dir / LOG_FILE), keys, only_committed=True))
-        except (LogError, KeysUnusable):
+        except LogError, KeysUnusable:
             return  # The store reports the error when it starts.
         self._committed_revision = machine.revision
         stored = decode_incarnation(machine.live.get(INCARNATION_KEY))

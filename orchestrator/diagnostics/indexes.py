@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.label_indexes import SelectorIndex
 from orchestrator.apimachinery.selectors import from_label_selector
 
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
-
-class SharedList(list[Item]):
+class SharedList[Item](list[Item]):
     """A response that many diagnoses of a survey receive. It must not be modified."""
 
     def __init__(self, items: Iterable[Item]) -> None:
@@ -21,7 +18,7 @@ class SharedList(list[Item]):
         self.results: dict[object, Any] = {}
 
 
-def compute_once(function: Callable[..., Result], items: Sequence[object], *arguments: object) -> Result:
+def compute_once[Result](function: Callable[..., Result], items: Sequence[object], *arguments: object) -> Result:
     """Return ``function(items, *arguments)``, such as an index. A ``SharedList`` keeps the result for later calls."""
     results = items.results if isinstance(items, SharedList) else {}
     if (function, arguments) not in results:

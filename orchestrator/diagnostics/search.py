@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Generator, Sequence
 from enum import StrEnum
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -13,7 +13,6 @@ from orchestrator.client.kinds import Kind
 from orchestrator.client.view import PartDecoder, View
 from orchestrator.diagnostics.indexes import SharedList
 
-Result = TypeVar("Result")
 MAX_EVALUATED = 10_000
 """The most objects of one kind on which a plan or the scheduler is evaluated, which takes about a second of CPU."""
 LOG_LINES, LOG_BYTES = 30, 16_384
@@ -128,7 +127,7 @@ class Connect(msgspec.Struct, frozen=True):
 
 
 ReadQuery = ReadObjects | ReadAll | ReadTime | DryRun | CheckMissing | ReadVersions | ReadChange | ReadLog | Connect
-Search = Generator[ReadQuery, Any, Result]
+type Search[Result] = Generator[ReadQuery, Any, Result]
 
 
 class State(StrEnum):
@@ -227,7 +226,7 @@ def read_log(pod: Object, container: str, *, previous: bool) -> Search[str]:
     return text
 
 
-def run_search(search: Search[Result], read: Callable[[ReadQuery], Any]) -> Result:
+def run_search[Result](search: Search[Result], read: Callable[[ReadQuery], Any]) -> Result:
     """Perform a search with blocking reads."""
     try:
         query = next(search)
@@ -238,7 +237,7 @@ def run_search(search: Search[Result], read: Callable[[ReadQuery], Any]) -> Resu
         return result
 
 
-async def run_search_async(search: Search[Result], read: Callable[[ReadQuery], Awaitable[Any]]) -> Result:
+async def run_search_async[Result](search: Search[Result], read: Callable[[ReadQuery], Awaitable[Any]]) -> Result:
     try:
         query = next(search)
         while True:

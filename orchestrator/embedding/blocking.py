@@ -7,7 +7,7 @@ import builtins
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from actors.threaded.loop_thread import LoopThread
 from orchestrator.cluster.host.loop import create_event_loop
@@ -19,8 +19,6 @@ from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 
 if TYPE_CHECKING:
     from orchestrator.embedding.forks.recorded import Skipped
-
-T = TypeVar("T")
 
 
 class BlockingFaults(FaultMembers):
@@ -41,7 +39,7 @@ class ClusterProxy(ClusterMembers):
         self.faults = BlockingFaults(self, cluster.faults)
         self.client = Proxy(cluster.client, portal, awaitable=awaitable)
 
-    def call(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def call[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         """Run ``coroutine`` on the cluster's loop and return its result."""
         return self._portal.call(coroutine)
 

@@ -30,7 +30,7 @@ async def gather_evidence(runtime: ClusterRuntime, kind: Kind, obj: Object | Non
         nodes = (await client.list(NODES)).objects()
         pods = await list_related_pods(client, kind, obj)
         steps, trigger = await _trace_causes(store, kind, obj, unready_pods(pods))
-    except (StatusError, TransportError, ActorError):
+    except StatusError, TransportError, ActorError:
         return Evidence(obj)
     pod_reasons = {
         pod["metadata"]["name"]: await explain_state(runtime, PODS, pod) for pod in unready_pods(pods)[:MAX_LISTED_PODS]
@@ -47,7 +47,7 @@ async def explain_state(runtime: ClusterRuntime, kind: Kind, obj: Object) -> str
     now = runtime.system.clock.time()
     try:
         cause = await find_reason(runtime.client, runtime.api, ADMIN_IDENTITY, kind, name, namespace, now)
-    except (StatusError, TransportError, ActorError):
+    except StatusError, TransportError, ActorError:
         return ""
     if cause is None:
         return ""
@@ -62,7 +62,7 @@ async def list_related_pods(client: Client, kind: Kind, obj: Object) -> list[Obj
         return []
     try:
         labels = str(from_label_selector(selector))
-    except (ValueError, TypeError, AttributeError):  # The field of a custom object may have any form and meaning.
+    except ValueError, TypeError, AttributeError:  # The field of a custom object may have any form and meaning.
         return []
     selected = (await client.list(PODS, obj["metadata"]["namespace"], labels=labels)).objects()
     return sorted(selected, key=lambda pod: (pod["metadata"]["creationTimestamp"], pod["metadata"]["name"]))
@@ -76,7 +76,7 @@ async def has_lost_ready_pods(client: Client, kind: Kind, obj: Object) -> bool:
         return False
     try:
         pods = await list_related_pods(client, kind, obj)
-    except (StatusError, TransportError):
+    except StatusError, TransportError:
         return False
     counts_terminating = kind.resource in ("statefulsets", "daemonsets")
     ready = [

@@ -467,7 +467,7 @@ class ClusterVerbs:
         previous: bool = False,
         tail: int | None = None,
         follow: Literal[True],
-    ) -> AsyncGenerator[str, None]: ...
+    ) -> AsyncGenerator[str]: ...
     async def logs(
         self,
         what: str,
@@ -477,7 +477,7 @@ class ClusterVerbs:
         previous: bool = False,
         tail: int | None = None,
         follow: bool = False,
-    ) -> str | AsyncGenerator[str, None]:
+    ) -> str | AsyncGenerator[str]:
         """The log of a container of a pod, a workload or a Service: ``logs("job/migrate")``. Raises ``StatusError``.
 
         ``previous`` selects the run before the last restart, and ``tail`` the number of last lines. With ``follow``,

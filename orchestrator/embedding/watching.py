@@ -69,9 +69,7 @@ class QueueingReflector(Reflector):
         return self._change_queue.empty() and super()._is_silent()
 
 
-async def watch_changes(
-    system: System, client: Client, query: WatchQuery, revision: int
-) -> AsyncGenerator[WatchEvent, None]:
+async def watch_changes(system: System, client: Client, query: WatchQuery, revision: int) -> AsyncGenerator[WatchEvent]:
     """Every change after ``revision`` (0: from now on), in order. Raises ``StatusError`` when it is too old."""
     queue: asyncio.Queue[Any] = asyncio.Queue()
     ref = await system.spawn(QueueingReflector, client, query, revision, queue)

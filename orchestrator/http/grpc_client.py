@@ -146,7 +146,7 @@ class GrpcConnection(asyncio.Protocol):
 
     async def stream_responses(
         self, method: str, request: bytes, token: str, on_data: Callable[[], None] = lambda: None
-    ) -> AsyncGenerator[list[bytes], None]:
+    ) -> AsyncGenerator[list[bytes]]:
         """Yield the responses that have arrived since the previous step. Ends by raising ``ConnectionError``.
 
         ``on_data`` is called when only a part of a response has arrived.

@@ -8,13 +8,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, ClassVar, Protocol, TypeVar
+from typing import Any, ClassVar, Protocol
 
 from actors import Context
 from orchestrator.kubelet.pods.worker import PodWorker
 from orchestrator.kubelet.runtime.runtime import Runtime
-
-T = TypeVar("T")
 
 
 class Dispatcher(Protocol):
@@ -29,10 +27,10 @@ class Dispatcher(Protocol):
     def is_turn_taken(self) -> bool:
         """Whether ``run_in_turn`` would have to wait."""
 
-    async def reply_with(self, work: Coroutine[Any, Any, T], name: str) -> T:
+    async def reply_with[T](self, work: Coroutine[Any, Any, T], name: str) -> T:
         """Answer the current message with the result of the work. The handler must return this method's result."""
 
-    async def read_files(self, read: Callable[[], T]) -> T:
+    async def read_files[T](self, read: Callable[[], T]) -> T:
         """Call a function that blocks."""
 
     def get_worker_class(self) -> type[PodWorker]: ...
@@ -52,10 +50,10 @@ class InlineDispatcher:
     def is_turn_taken(self) -> bool:
         return False
 
-    async def reply_with(self, work: Coroutine[Any, Any, T], name: str) -> T:
+    async def reply_with[T](self, work: Coroutine[Any, Any, T], name: str) -> T:
         return await work
 
-    async def read_files(self, read: Callable[[], T]) -> T:
+    async def read_files[T](self, read: Callable[[], T]) -> T:
         return read()
 
     def get_worker_class(self) -> type[PodWorker]:
@@ -84,10 +82,10 @@ class TaskDispatcher:
     def is_turn_taken(self) -> bool:
         return self._turns.locked()
 
-    async def reply_with(self, work: Coroutine[Any, Any, T], name: str) -> T:
+    async def reply_with[T](self, work: Coroutine[Any, Any, T], name: str) -> T:
         return self._context.later(work, name)
 
-    async def read_files(self, read: Callable[[], T]) -> T:
+    async def read_files[T](self, read: Callable[[], T]) -> T:
         return await asyncio.to_thread(read)
 
     def get_worker_class(self) -> type[PodWorker]:

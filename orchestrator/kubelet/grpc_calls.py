@@ -15,8 +15,8 @@ def guard_grpc_call() -> Iterator[None]:
 
     - If the peer hangs up or breaks the protocol, grpclib can raise any exception, such as ``AttributeError`` for the
       transport that it has deleted. These exceptions become ``ConnectionError``.
-    - grpclib ends a call by cancelling its task, and leaves that request counted. With Debian 12's Python 3.11.2, the
-      task's next ``asyncio.timeout`` would then cancel the task for good.
+    - grpclib ends a call by cancelling its task, and leaves that request counted. The task would then seem to be
+      cancelled for good.
     """
     task = asyncio.current_task()
     assert task is not None

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
 
 from orchestrator.health import BackgroundWork
 from orchestrator.private_files import write_private_file
-
-T = TypeVar("T", bound=msgspec.Struct)
 
 STATE_WRITING = BackgroundWork(
     "node-records",
@@ -27,6 +24,6 @@ def save_state(record: msgspec.Struct, file: Path) -> None:
     write_private_file(file, msgspec.json.encode(record))
 
 
-def load_state(kind: type[T], file: Path) -> T:
+def load_state[T: msgspec.Struct](kind: type[T], file: Path) -> T:
     """The record in a file; one without entries if there is none."""
     return msgspec.json.decode(file.read_bytes(), type=kind) if file.exists() else kind()

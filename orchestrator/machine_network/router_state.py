@@ -46,7 +46,7 @@ def read_router_state(folder: Path) -> RouterState:
     """A missing or damaged record is made again, because adding routes twice does no harm."""
     try:
         return msgspec.json.decode((folder / STATE_FILE).read_bytes(), type=RouterState)
-    except (FileNotFoundError, msgspec.DecodeError):
+    except FileNotFoundError, msgspec.DecodeError:
         return RouterState()
 
 

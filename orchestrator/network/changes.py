@@ -3,17 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Container, Hashable, Iterable, Mapping
-from typing import Generic, TypeVar
 
 from orchestrator.client.subscription import Keys
 from orchestrator.client.view import View
 
 MAX_CHANGED_KEYS = 10_000
 """After more changes without an update, everything counts as changed."""
-
-K = TypeVar("K", bound=Hashable)
-T = TypeVar("T")
-V = TypeVar("V", bound=Hashable)
 
 
 class ChangeLog:
@@ -65,7 +60,7 @@ class ChangeLog:
         return None if keys is None else list(keys)
 
 
-class Relation(Generic[K, V]):
+class Relation[K: Hashable, V: Hashable]:
     """Gives each key several values, and finds the keys that have a value."""
 
     def __init__(self) -> None:
@@ -97,13 +92,13 @@ class Relation(Generic[K, V]):
         return self._keys.keys()
 
 
-def replace_entries(target: dict[K, T], entries: Mapping[K, T], scope: Iterable[K] | None) -> None:
+def replace_entries[K: Hashable, T](target: dict[K, T], entries: Mapping[K, T], scope: Iterable[K] | None) -> None:
     """Remove the keys in ``scope``, or all keys if it is None, and then add ``entries``."""
     for key in list(target) if scope is None else scope:
         target.pop(key, None)
     target.update(entries)
 
 
-def select_entries(source: Mapping[K, T], scope: Iterable[K] | None) -> Mapping[K, T]:
+def select_entries[K: Hashable, T](source: Mapping[K, T], scope: Iterable[K] | None) -> Mapping[K, T]:
     """The entries with the keys in ``scope``; all entries if it is None."""
     return source if scope is None else {key: source[key] for key in scope if key in source}

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from itertools import groupby
-from typing import Concatenate, Generic, NamedTuple, TypeVar
+from typing import Concatenate, NamedTuple
 
 from orchestrator.client.boundary import ObjectBoundary
 from orchestrator.client.recorder import InvolvedObject
@@ -18,11 +18,8 @@ from orchestrator.network.proxy.errors import RulesError
 STEP = "update"
 """The step under which the boundary records the failures."""
 
-Part = TypeVar("Part")
-"""What one object contributes to an update."""
 
-
-class UpdateTarget(NamedTuple, Generic[Part]):
+class UpdateTarget[Part](NamedTuple):
     apply: Callable[Concatenate[Mapping[str, Part], Collection[str] | None, ...], Awaitable[object]]
     """Replaces the parts with the given keys, and removes those that the mapping lacks.
 
@@ -40,7 +37,7 @@ class UpdateTarget(NamedTuple, Generic[Part]):
     """
 
 
-class PartialUpdater(Generic[Part]):
+class PartialUpdater[Part]:
     """Updates one target, and suspends the objects whose parts fail.
 
     A part that has failed is tried again when it changes, or after ``allow_retry``.
@@ -146,5 +143,5 @@ class PartialUpdater(Generic[Part]):
             self._boundary.report_exception(key, about, error, STEP)
 
 
-def _omit_missing(parts: Mapping[str, Part | None]) -> dict[str, Part]:
+def _omit_missing[Part](parts: Mapping[str, Part | None]) -> dict[str, Part]:
     return {key: part for key, part in parts.items() if part is not None}

@@ -96,7 +96,7 @@ def load_key(pem: bytes) -> PrivateKey:
         key = load_pem_private_key(pem, None)
     except TypeError:
         raise ValueError("the key is encrypted") from None
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         raise ValueError("the key is not a private key in PEM format") from None
     if isinstance(key, EllipticCurvePrivateKey) and key.curve.name in CURVES:
         return key

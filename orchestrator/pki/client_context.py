@@ -1,7 +1,7 @@
 """Creates the TLS context of every client. The command line uses this module, so it imports nothing slow.
 
-``ssl.create_default_context`` depends on the version of Python: since 3.13 it rejects an authority without the
-extension ``keyUsage``, which ``openssl req -x509`` omits and Go does not require.
+``ssl.create_default_context`` rejects an authority without the extension ``keyUsage``, which ``openssl req -x509``
+omits and Go does not require.
 """
 
 from __future__ import annotations

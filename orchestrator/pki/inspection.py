@@ -66,7 +66,7 @@ def is_issued_by(certificate: bytes, authorities: str) -> bool:
     for authority in split_certificates(authorities):
         try:
             parse_certificate(certificate).verify_directly_issued_by(parse_certificate(authority.encode()))
-        except (InvalidSignature, ValueError, TypeError):
+        except InvalidSignature, ValueError, TypeError:
             continue
         return True
     return False

@@ -95,7 +95,7 @@ class KeyDirectory:
         """The result of the last check; None if there is none."""
         try:
             return msgspec.json.decode((self.path / INVENTORY_FILE).read_bytes(), type=Inventory)
-        except (FileNotFoundError, msgspec.DecodeError):
+        except FileNotFoundError, msgspec.DecodeError:
             return None
 
     def is_current(self, inventory: Inventory, specs: Sequence[CertificateSpec], now: float) -> bool:

@@ -56,7 +56,7 @@ def _is_signed_by_authority(der: bytes, authorities: bytes) -> bool:
         try:
             signs = authority.extensions.get_extension_for_class(x509.BasicConstraints).value.ca
             certificate.verify_directly_issued_by(authority)
-        except (x509.ExtensionNotFound, InvalidSignature, ValueError, TypeError):
+        except x509.ExtensionNotFound, InvalidSignature, ValueError, TypeError:
             continue
         if signs and authority.not_valid_before_utc <= now <= authority.not_valid_after_utc:
             return True

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -18,8 +18,6 @@ from orchestrator.scheduler.profiles.installed_plugins import PluginLoaders, fin
 from orchestrator.scheduler.profiles.plugin_args import ARGS_BY_PLUGIN, PluginArgs
 from orchestrator.scheduler.profiles.plugin_points import POINTS_BY_PLUGIN, EnabledPlugins, Plugins, resolve_plugins
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER
-
-T = TypeVar("T")
 
 API_VERSION = "kubescheduler.config.k8s.io/v1"
 KIND = "KubeSchedulerConfiguration"
@@ -167,7 +165,7 @@ def _parse_plugin_args(item: _PluginConfig, path: str) -> PluginArgs:
 _ERROR_PATH = re.compile(r" - at `\$\.?(.*)`$")
 
 
-def _convert_strictly(document: Object, kind: type[T], path: str) -> T:
+def _convert_strictly[T](document: Object, kind: type[T], path: str) -> T:
     try:
         return msgspec.convert(document, kind)
     except msgspec.ValidationError as error:

@@ -16,7 +16,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
-from typing import ClassVar, NamedTuple, Protocol, TypeVar
+from typing import ClassVar, NamedTuple, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
@@ -25,8 +25,6 @@ from orchestrator.api.reason import Reason
 from orchestrator.scheduler.constraints.terms import SYSTEM_SPREADING, DefaultSpreading, Labels
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import PODS, Ints, Mask, Snapshot
-
-T = TypeVar("T", bound=np.generic)
 
 MAX_SCORE = 100
 """The highest score that one plugin gives, before its weight is applied."""
@@ -71,7 +69,7 @@ class Nodes:
     def __len__(self) -> int:
         return self.snapshot.size if self.columns is None else len(self.columns)
 
-    def cut(self, array: NDArray[T]) -> NDArray[T]:
+    def cut[T: np.generic](self, array: NDArray[T]) -> NDArray[T]:
         """Selects the elements for these nodes from an array over all columns."""
         return array[: self.snapshot.size] if self.columns is None else array[self.columns]
 

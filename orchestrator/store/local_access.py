@@ -4,17 +4,14 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from typing import Generic, TypeVar
 
 from orchestrator.store.protocol import GetReply
-
-T = TypeVar("T")
 
 KeyReader = Callable[[Sequence[str]], GetReply | None]
 """The store's reader. It returns the reply to a ``Get`` of the current values, or None if that reply has to wait."""
 
 
-class LocalAccess(Generic[T]):
+class LocalAccess[T]:
     """A reader that an actor offers while it runs.
 
     ``reader`` is None while the actor restarts, and in any process that does not run the actor. A caller then sends a

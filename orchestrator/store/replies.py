@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from actors import Refused
 from orchestrator.store.mvcc.machine import ApplyResult, CommandDenied
@@ -16,10 +16,8 @@ FAILURE_MESSAGES = {
     ProposalFailure.UNAVAILABLE: "no leader of the store can be reached, and it has not happened: try again",
 }
 
-T = TypeVar("T")
 
-
-def future_callback(future: asyncio.Future[T]) -> Callable[[T], None]:
+def future_callback[T](future: asyncio.Future[T]) -> Callable[[T], None]:
     """A callback that sets the result of ``future``, unless the caller has gone."""
 
     def set_result(result: T) -> None:

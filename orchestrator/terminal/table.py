@@ -38,7 +38,10 @@ def format_number_table(rows: Sequence[Sequence[str]], *, gap: int = 2, number_w
     name_width, *widths = (max(map(len, column)) for column in _escape_columns(rows))
     widths = [max(width + gap, number_width) for width in widths]
     escaped_rows = ([escape_line(cell) for cell in row] for row in rows)
-    return [name.ljust(name_width) + "".join(map(str.rjust, numbers, widths)) for name, *numbers in escaped_rows]
+    return [
+        name.ljust(name_width) + "".join(map(str.rjust, numbers, widths, strict=False))
+        for name, *numbers in escaped_rows
+    ]
 
 
 def _escape_columns(rows: Sequence[Sequence[str]]) -> list[Sequence[str]]:

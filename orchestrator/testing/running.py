@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Coroutine
-from typing import Any, TypeVar
+from typing import Any
 
 from actors.testing import run as run_actors
 
-T = TypeVar("T")
 
-
-def run(main: Coroutine[Any, Any, T], *, seed: int) -> T:
+def run[T](main: Coroutine[Any, Any, T], *, seed: int) -> T:
     """Run ``main`` in virtual time on a deterministic loop and return its result.
 
     The same seed, Python minor version and lock file give the same run: keys, names, uids and the order of all events

@@ -93,7 +93,7 @@ async def _ask_questions(clerk: Ref[Any], ledger: Ledger) -> None:
     for number in range(4):
         try:
             reply = await clerk.ask(Question(number, 0.01 * (number % 2)), 0.008 if number % 2 else 0.2)
-        except (AskTimeout, Down):
+        except AskTimeout, Down:
             continue
         ledger.objects(reply == number, f"question {number} between nodes was answered with {reply}")
 

@@ -41,7 +41,7 @@ def simulate(seed: int) -> Ledger:
     try:
         with structlog.testing.capture_logs() as logs, asyncio.Runner(loop_factory=lambda: loop) as runner:
             ledger = runner.run(_run_scenarios(seed))
-    except (Violation, KeyboardInterrupt):
+    except Violation, KeyboardInterrupt:
         raise
     except BaseException as error:
         raise Violation(f"{type(error).__name__}: {error}") from error

@@ -26,8 +26,6 @@ def run_cell(request, monkeypatch):
     monkeypatch.setitem(sys.modules, module.__name__, module)
 
     def run(code):
-        if "Connection" in code and not request.param and sys.version_info < (3, 14):
-            pytest.skip("needs the lazy annotations of Python 3.14")
         exec(request.param + HEAD + code, vars(module))
         return module
 

@@ -71,7 +71,7 @@ def _find_imports(text):
 def _resolve_path(path):
     try:
         return pkgutil.resolve_name(path)
-    except (ImportError, AttributeError, ValueError):
+    except ImportError, AttributeError, ValueError:
         return MISSING
 
 

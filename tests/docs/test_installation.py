@@ -1,12 +1,11 @@
 """An ordinary user installs Podium with the documented commands, outside the checkout, and follows Getting started.
 
-The tests install the last commit and need a package index. They download uv and pipx, and need Python 3.11 and 3.14
-on the PATH, in a place that every user can read.
+The tests install the last commit and need a package index. They download uv and pipx, and need the tests' Python
+in a place that every user can read.
 """
 
 import os
 import pwd
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -15,7 +14,6 @@ from pathlib import Path
 import pytest
 
 from tests.docs.pages import BLOCK, EXPECTED_OUTPUT, PAGES, ROOT, build_script, check_output, run_script
-from tests.e2e.binaries import skip_unavailable
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1800)]
 INSTALLATION = "installation.md"
@@ -63,12 +61,9 @@ def downloads():
 
 
 @pytest.fixture
-def user(request, downloads):
-    python = shutil.which(f"python{request.param}")
-    if python is None:
-        skip_unavailable(f"no python{request.param} on the PATH")
+def user(downloads):
     with tempfile.TemporaryDirectory() as home:
-        yield User(Path(home), python, downloads)
+        yield User(Path(home), os.path.realpath(sys.executable), downloads)
 
 
 def find_install_command(source, tool):
@@ -81,7 +76,7 @@ def find_install_command(source, tool):
     return f"git clone -q $REPOSITORY checkout; (cd checkout; {command})" if source == "checkout" else command
 
 
-@pytest.mark.parametrize(("user", "source"), [("3.11", "wheel"), ("3.14", "Git URL")], indirect=["user"])
+@pytest.mark.parametrize("source", ["wheel", "Git URL"])
 def test_all_pages_work_after_pip_install(user, source):
     create_environment = BLOCK.search((PAGES / INSTALLATION).read_text())["code"]
     user.run(create_environment + find_install_command(source, "pip"))
@@ -92,7 +87,6 @@ def test_all_pages_work_after_pip_install(user, source):
 
 @pytest.mark.parametrize("source", ["checkout", "wheel", "Git URL"])
 @pytest.mark.parametrize("tool", ["uv", "pipx"])
-@pytest.mark.parametrize("user", ["3.14"], indirect=True)
 def test_the_command_works_after_a_tool_install(user, tool, source):
     user.run(find_install_command(source, tool))
     check_output(INSTALLATION, user.run(build_script(INSTALLATION, install=False)))

@@ -12,7 +12,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 from msgspec import structs
@@ -36,7 +36,6 @@ REPLICAS = 6
 START_SECONDS = 60.0
 ROLLOUT_SECONDS = 90.0
 """Up to 15 s of this can pass until the controllers' lease expires and another member takes over."""
-T = TypeVar("T")
 
 
 class MemberProcesses:
@@ -91,7 +90,7 @@ class RetryingClient:
         """Whether the first server did not respond and another was tried."""
         return self._transport.access is not self._first
 
-    async def do(self, send_request: Callable[[Client], Awaitable[T]]) -> T:
+    async def do[T](self, send_request: Callable[[Client], Awaitable[T]]) -> T:
         deadline = time.monotonic() + 30
         while True:
             try:

@@ -1,6 +1,5 @@
 """The wheel works with the dependencies that an installer chooses without the lock file. Needs a package index."""
 
-import shutil
 import subprocess
 import sys
 from contextlib import ExitStack
@@ -20,9 +19,7 @@ def podium(tmp_path):
     subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--target", tmp_path / "uv", "uv"], check=True)
     uv, environment = tmp_path / "uv/bin/uv", tmp_path / "environment"
     subprocess.run([uv, "build", "--quiet", "--wheel", "--out-dir", tmp_path / "dist", ROOT], check=True)
-    subprocess.run(
-        [uv, "venv", "--quiet", "--python", shutil.which("python3.14") or sys.executable, environment], check=True
-    )
+    subprocess.run([uv, "venv", "--quiet", "--python", sys.executable, environment], check=True)
     (wheel,) = (tmp_path / "dist").glob("*.whl")
     subprocess.run([uv, "pip", "install", "--quiet", "--upgrade", "--python", environment, wheel], check=True)
     return str(environment / "bin/podium")

@@ -10,9 +10,9 @@ CLEANUP = contextlib.ExitStack()
 
 
 def apply_nest_asyncio():
-    import nest_asyncio
+    import nest_asyncio2
 
-    nest_asyncio.apply()
+    nest_asyncio2.apply()
 
 
 def start_debugpy():

@@ -24,10 +24,6 @@ CASES = [
 @pytest.mark.nightly_except("eager-tasks", "nest_asyncio", "mocked-sleep", "time-machine")
 @pytest.mark.parametrize(("tool", "moment"), CASES)
 def test_actors_and_clusters_work(tool, moment, tmp_path):
-    if tool == "eager-tasks" and sys.version_info < (3, 12):
-        pytest.skip("eager tasks need Python 3.12")
-    if tool == "nest_asyncio" and sys.version_info >= (3, 14):
-        pytest.skip("nest_asyncio breaks asyncio.current_task on Python 3.14")
     command = [sys.executable, "-P", "-Xfrozen_modules=off", patched_program.__file__, tool, moment]
     result = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120)
     assert (result.returncode, result.stdout) == (0, "passed\n"), result.stderr

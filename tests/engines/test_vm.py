@@ -75,7 +75,7 @@ class GuestDaemon:
         try:
             self.connection.request(method, f"{NAMESPACE_PATH}/{path}", body, headers)
             return json.load(self.connection.getresponse())
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             self.connection.close()
             raise
 

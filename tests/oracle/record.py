@@ -114,7 +114,7 @@ class ApiServerClient:
             response = connection.getresponse()
             self.response_began.set()
             return response.status, response.headers, response.read()
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             connection.close()
             raise
 

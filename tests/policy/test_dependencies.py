@@ -9,12 +9,10 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-NEWER_STANDARD_MODULES = {"annotationlib"}
 IMPORT = re.compile(r"^[ \t]*(?:from (\w+)[\w.]* import [\w(]|import (\w+)[\w.]*(?: as \w+)?(?:  #.*)?$)", re.MULTILINE)
 """An import statement, with the top-level module in one of two groups."""
 PROVIDED_BY_CALLER = {"hatchling", "kopf", "opentelemetry", "pydantic_core", "pytest", "pytest_asyncio"}
 """Packages that Podium integrates with. Only a program that already uses such a package reaches the import."""
-TYPE_CHECKING_ONLY = {"typing_extensions"}
 
 
 def normalize_name(requirement):
@@ -45,7 +43,7 @@ def find_imported_modules(package):
 def test_every_third_party_import_is_declared(pyproject, packages):
     declared = read_declared_distributions(ROOT / pyproject)
     providers = packages_distributions()
-    exempt = {*sys.stdlib_module_names, *NEWER_STANDARD_MODULES, *packages, *PROVIDED_BY_CALLER, *TYPE_CHECKING_ONLY}
+    exempt = {*sys.stdlib_module_names, *packages, *PROVIDED_BY_CALLER}
     undeclared = {
         module: str(path)
         for package in packages

@@ -287,7 +287,7 @@ def fuzz_wire(rng: random.Random) -> None:
     )
     try:
         decode_wire(mutate(rng, encode_wire(message)))
-    except (msgspec.MsgspecError, UnicodeDecodeError):
+    except msgspec.MsgspecError, UnicodeDecodeError:
         return
 
 

@@ -59,7 +59,7 @@ def test_each_group_of_nightly_files_is_a_step():
     assert {step.name for step in NIGHTLY.values()} <= {step.name for step in STEPS}
 
 
-ALWAYS = {"check", "docs", "unit", "unit-medium", "python-3.14", "last-release", "slow-manual", "e2e-manual"}
+ALWAYS = {"check", "docs", "unit", "unit-medium", "python-3.15", "last-release", "slow-manual", "e2e-manual"}
 
 
 @pytest.mark.parametrize(

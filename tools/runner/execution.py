@@ -121,7 +121,7 @@ def _read_junit(path: Path) -> tuple[int, dict[str, int]]:
     """Return the number of tests in a JUnit report, and the number of skipped tests by reason."""
     try:
         report = ElementTree.parse(path)
-    except (FileNotFoundError, ElementTree.ParseError):  # The step is not pytest, or pytest was killed.
+    except FileNotFoundError, ElementTree.ParseError:  # The step is not pytest, or pytest was killed.
         return 0, {}
     reasons = (_read_skip_reason(skip) for skip in report.iter("skipped") if skip.get("type") != "pytest.xfail")
     return len(report.findall(".//testcase")), dict(Counter(reasons))

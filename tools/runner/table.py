@@ -84,14 +84,15 @@ def group_nightly_tests(**patterns: str) -> dict[str, Step]:
 def build_python_step(version: str, suite: Suite) -> Step:
     """Build the step that runs the unit tests on another Python, in a virtual environment of its own.
 
-    CI runs only the quick tests of the code that depends most on asyncio. The step ``coverage`` runs all on 3.14.
+    CI runs only the quick tests of the code that depends most on asyncio.
     """
     python = f"python{version}"
     require_python = f"{python} --version || {{ echo 'no {python} on the PATH'; exit 77; }}"
-    make = f"make PYTHON={python} VENV=.venv-pythons/{version}"
+    make = f"make PYTHON={python} VENV=.venv-pythons/{version}-{suite}"
     sample = "--quick tests/actors tests/client tests/embedding tests/http tests/testing"
-    run_tests = f"{make} test ARGS='{sample}'" if suite == "ci" else f"{make} test && {make} test-medium JUNIT="
-    return Step(f"python-{version}", suite, f"{require_python}; {run_tests}")
+    if suite == "ci":
+        return Step(f"python-{version}", suite, f"{require_python}; {make} test ARGS='{sample}'")
+    return Step(f"python-{version}-all", suite, f"{require_python}; {make} test && {make} test-medium JUNIT=")
 
 
 def build_search_step(simulation: Simulation) -> Step:
@@ -158,7 +159,7 @@ STEPS = [
     *(isolate(step) if part == "node" else step for part, step in SLOW_TESTS.items()),
     *(isolate(E2E[part]) for part in ("runtimes", "browser", "tools")),
     Program("examples", "ci", "make test-examples"),
-    build_python_step("3.14", "ci"),
+    build_python_step("3.15", "ci"),
     # Simulations: CI runs fixed seeds, and the full suite derives its seeds from the date.
     *(Program(f"simulate-{name}", "ci", f"{SIMULATE} {name}") for name in ("members", "kills", "remoting")),
     Background("sweep-sample", "ci", "python -m tests.sweep --sample 400"),
@@ -191,13 +192,10 @@ STEPS = [
     Serial("cri", "full", f"E2E_RUNTIMES=cri {PYTEST} -m e2e -k '{CRI_TESTS}' tests/e2e", timeout_seconds=LONG_SECONDS),
     Serial("tools-kubectl", "full", f"E2E_KUBECTLS=kubectl-1.32,kubectl-1.34 {PYTEST} -m e2e {KUBECTL}"),
     Serial("tools-helm", "full", f"E2E_HELMS=helm-4 {PYTEST} -m e2e tests/e2e/test_helm.py"),
-    build_python_step("3.12", "full"),
-    build_python_step("3.13", "full"),
     build_python_step("3.15", "full"),
-    # On Python 3.14, measuring branches hardly slows the tests.
-    Step("coverage", "full", f"make coverage PYTHON=python3.14 VENV=.venv-pythons/coverage ARGS='{COVERAGE_FLOOR}'"),
+    Step("coverage", "full", f"make coverage ARGS='{COVERAGE_FLOOR}'"),
     Step("lowest-dependencies", "full", "python tools/test_dependency_versions.py lowest", blocks_release=True),
-    Step("newest-dependencies", "full", "python3.14 tools/test_dependency_versions.py newest"),
+    Step("newest-dependencies", "full", "python tools/test_dependency_versions.py newest"),
     Serial("wheels", "full", "make wheels && sh tools/check_wheels.sh dist", blocks_release=True),
     Serial("engines", "full", "python -m tests.engines"),
     Serial("vm", "full", "make test-vm"),

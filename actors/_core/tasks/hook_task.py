@@ -5,7 +5,7 @@ one task, which waits between the hooks. A task group cancels that task when one
 
 An ordinary task would cost several times as much as the rest of a spawn, so this task does everything late:
 
-- ``start`` begins eagerly, as with ``eager_start`` of Python 3.12: in the spawner's turn, as the current task.
+- ``start`` begins eagerly, as with ``eager_start`` of a task: in the spawner's turn, as the current task.
 - The task object is initialized when one of its attributes is first read.
 - The event loop first runs the task when ``start`` is suspended, the task is cancelled, or ``stop`` is requested.
 
@@ -58,7 +58,7 @@ class HookTask(Task[None]):
     _actor: Instance
     _variables: Context
     _first_step: Callable[[], object] | None  # None once it is scheduled
-    _start: Generator[Any, None, None] | None  # the rest of a suspended ``start``
+    _start: Generator[Any] | None  # the rest of a suspended ``start``
     _exit: Exit | None  # the argument of ``stop``
     _requested: asyncio.Future[None] | None
     stop_deadline: float | None  # None until ``request_stop`` or ``abort`` is called
@@ -79,7 +79,7 @@ class HookTask(Task[None]):
         self._schedule_first_step()
         return super().cancel(msg)
 
-    def continue_start(self, steps: Generator[Any, Any, None], awaited: Any) -> StartResult:
+    def continue_start(self, steps: Generator[Any, Any], awaited: Any) -> StartResult:
         """Take over the remaining ``steps`` of ``start``, which has just begun to wait for ``awaited``."""
         result = StartResult(loop=self.get_loop())
         result.task = self
@@ -109,9 +109,7 @@ class HookTask(Task[None]):
             await self._actor.stop(self._exit)
 
     @types.coroutine
-    def _finish_start(
-        self, steps: Generator[Any, Any, None], awaited: Any, result: StartResult
-    ) -> Generator[Any, None, None]:
+    def _finish_start(self, steps: Generator[Any, Any], awaited: Any, result: StartResult) -> Generator[Any]:
         if asyncio.isfuture(awaited):
             awaited._asyncio_future_blocking = True
         try:
@@ -167,7 +165,7 @@ class _UnusedHookTask(HookTask):
 
     # Python calls special methods without ``__getattribute__``.
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         return self.__await__()
 
     def __repr__(self) -> str:
@@ -217,5 +215,5 @@ def begin_start(cell: Cell, actor: Instance) -> StartResult | None:
     return task.continue_start(steps, awaited)
 
 
-def _call_start(actor: Instance) -> Generator[Any, Any, None]:
+def _call_start(actor: Instance) -> Generator[Any, Any]:
     yield from actor.start().__await__()

@@ -47,7 +47,7 @@ class ParkedWorker:
 
     # The waiting task calls the methods below.
 
-    def __await__(self) -> Generator[ParkedWorker, None, None]:
+    def __await__(self) -> Generator[ParkedWorker]:
         self.done = False
         self._asyncio_future_blocking = True
         yield self

@@ -6,10 +6,8 @@ import asyncio
 import sys
 from collections.abc import Coroutine
 from contextvars import Context
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakKeyDictionary
-
-T = TypeVar("T")
 
 NEWEST_TESTED_PYTHON = (3, 15)
 
@@ -31,7 +29,7 @@ CAN_INITIALIZE_LATE = CAN_SWITCH_TASKS and sys.version_info < (3, 15)
 _TRIED_FACTORIES = WeakKeyDictionary[asyncio.AbstractEventLoop, tuple[object, bool]]()
 
 
-def schedule_task(
+def schedule_task[T](
     loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T], name: str, context: Context | None = None
 ) -> asyncio.Task[T]:
     """Create a task that begins in a later turn of the event loop, even if the loop's task factory is eager.

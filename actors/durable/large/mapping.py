@@ -3,18 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from actors.encoding.custom_types import SCALAR_TYPES
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 CHANGED = b""
 """Differs from the encoding of every entry."""
 
 
-class LargeDict(MutableMapping[K, V]):
+class LargeDict[K, V](MutableMapping[K, V]):
     """The type of a durable field with many entries, as in ``ledger: Durable[LargeDict[str, Entry]]``.
 
     It keeps its entries in memory and in order, as a ``dict`` does. A message pays only for the entries that it reads
@@ -98,14 +95,14 @@ class LargeDict(MutableMapping[K, V]):
         return key, value
 
 
-class _Values(ValuesView[V]):
+class _Values[V](ValuesView[V]):
     _mapping: LargeDict[Any, V]
 
     def __reversed__(self) -> Iterator[V]:
         return (self._mapping[key] for key in reversed(self._mapping))
 
 
-class _Items(ItemsView[K, V]):
+class _Items[K, V](ItemsView[K, V]):
     _mapping: LargeDict[K, V]
 
     def __reversed__(self) -> Iterator[tuple[K, V]]:

@@ -82,7 +82,7 @@ def _hide_unchanged(value: Any, written: Any, complete: Any) -> Any:
         kept = ((key, item) for key, item in value.items() if key not in unchanged)
         return {key: _hide_unchanged(item, written.get(key), complete.get(key)) for key, item in kept}
     if all(isinstance(version, list) and len(version) == len(value) for version in (value, written, complete)):
-        return list(map(_hide_unchanged, value, written, complete))
+        return list(map(_hide_unchanged, value, written, complete, strict=True))
     return value
 
 
@@ -91,5 +91,5 @@ def _are_equal(value: Any, other: Any) -> bool:
         keys = value.keys() - {UNSET_KEY}
         return keys == other.keys() - {UNSET_KEY} and all(_are_equal(value[key], other[key]) for key in keys)
     if isinstance(value, list) and isinstance(other, list):
-        return len(value) == len(other) and all(map(_are_equal, value, other))
+        return len(value) == len(other) and all(map(_are_equal, value, other, strict=True))
     return type(value) is type(other) and (value == other or repr(value) == repr(other))  # NaN has not changed.

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable
-from typing import Any, NamedTuple, TypeVar
-
-Method = TypeVar("Method")
+from typing import Any, NamedTuple
 
 _MARK = "_actors_migration"
 
 
-def migration(number: int, *, defaults: bool, events: bool = False) -> Callable[[Method], Method]:
+def migration[Method](number: int, *, defaults: bool, events: bool = False) -> Callable[[Method], Method]:
     """Mark a method that converts a stored state with the number ``number - 1``. A state without a number has 0.
 
     The method takes the stored fields as a dict of plain data, and returns the new fields. With ``events=True`` it

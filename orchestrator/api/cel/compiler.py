@@ -356,7 +356,7 @@ def _compile_field_access(run: Evaluator, field: str, type: Type) -> Evaluator:
         container = run(values)
         try:
             return container[field]
-        except (KeyError, TypeError, IndexError):
+        except KeyError, TypeError, IndexError:
             return _look_up_unescaped_key(container, field)
 
     return select_map_key

@@ -26,7 +26,7 @@ def check_constant_arguments(call: Call) -> Iterator[Diagnostic]:
     if parse is not None and isinstance(first, Literal):
         try:
             parse(first.value) if isinstance(first.value, str) else call.overloads[0].implementation(first.value)
-        except (ValueError, EvaluationError):
+        except ValueError, EvaluationError:
             yield Diagnostic(first.at, f"invalid {call.function} argument")
     elif call.function == "format" and isinstance(call.target, Literal) and isinstance(first, ListLiteral):
         yield from _check_format_arguments(call, call.target, first)

@@ -6,7 +6,6 @@ Source: the grammar in google/cel-spec, doc/langdef.md.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from orchestrator.api.cel.diagnostics import NO_POSITION, Diagnostic, format_diagnostics
 from orchestrator.api.cel.errors import CelError
@@ -26,8 +25,6 @@ from orchestrator.api.cel.tree import (
     StructLiteral,
     format_dotted_name,
 )
-
-T = TypeVar("T")
 
 MAX_DEPTH = 250
 """The maximum nesting depth of expressions, and the maximum number of chained operators."""
@@ -223,7 +220,7 @@ class _Parser:
             self._errors.append(Diagnostic(error.at, str(error)))
             return Literal(opening.at, None)
 
-    def _parse_comma_separated(self, closing: str, parse_item: Callable[[], T]) -> list[T]:
+    def _parse_comma_separated[T](self, closing: str, parse_item: Callable[[], T]) -> list[T]:
         """Parses comma-separated items up to the closing bracket."""
         items: list[T] = []
         while self._tokens[self._position].kind != closing:

@@ -103,7 +103,7 @@ def _is_as_general(first: Type, second: Type) -> bool:
     if first.kind == "type":
         return True
     return len(first.parameters) == len(second.parameters) and all(
-        map(_is_as_general, first.parameters, second.parameters)
+        map(_is_as_general, first.parameters, second.parameters, strict=True)
     )
 
 

@@ -175,7 +175,7 @@ def _are_lists_equal(left: list[Any], right: list[Any]) -> bool:
         return False
     count_steps(len(left))
     if not isinstance(left, AssociativeList):
-        return all(map(are_equal, left, right))
+        return all(map(are_equal, left, right, strict=True))
     items = {left.get_item_key(item): item for item in left}
     right_items = {left.get_item_key(item): item for item in right}
     return items.keys() == right_items.keys() and all(are_equal(item, right_items[key]) for key, item in items.items())

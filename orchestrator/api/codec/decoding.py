@@ -85,7 +85,7 @@ def canonicalize_time(text: str, *, micro: bool) -> str | None:
     zone = "+00:00" if match[3] == "Z" else match[3]
     try:
         timestamp = datetime.fromisoformat(f"{match[1]}.{digits}{zone}").astimezone(UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     return timestamp.replace(tzinfo=None).isoformat(timespec="microseconds" if micro else "seconds") + "Z"
 

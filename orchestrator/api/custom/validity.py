@@ -98,7 +98,7 @@ def _compile_list_test(schema: Object) -> ValidityTest:
 def _has_distinct_keys(items: list[Any], keys: list[str]) -> bool:
     try:
         return len(set(map(itemgetter(*keys), items))) == len(items)
-    except (KeyError, TypeError):  # An item is no object, or a key is missing or no scalar.
+    except KeyError, TypeError:  # An item is no object, or a key is missing or no scalar.
         return False
 
 

@@ -120,7 +120,7 @@ def parse_documents(text: str, *, is_json_file: bool = False) -> list[Any]:
             if text.startswith(("//", "/*"), error.pos):
                 raise FileSyntaxError(f"line {error.lineno} has a comment, which JSON does not allow") from None
             json_error = f"line {error.lineno} is not valid JSON at column {error.colno}: {error.msg.lower()}"
-        except (BodyParseError, RecursionError):
+        except BodyParseError, RecursionError:
             pass  # The YAML parser describes what is wrong.
     try:
         return list(yamltext.parse_documents(text, empty=True))

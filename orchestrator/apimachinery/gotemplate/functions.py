@@ -38,7 +38,7 @@ def _slice_value(value: Any, *bounds: int) -> Any:
 def _to_integer(value: Any) -> int:
     try:
         return (int(value or 0) + (1 << 63)) % (1 << 64) - (1 << 63)  # Go's integers wrap around.
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return 0
 
 

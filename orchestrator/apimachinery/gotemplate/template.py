@@ -32,7 +32,7 @@ class Template:
 def _report_template_errors() -> Iterator[None]:
     try:
         yield
-    except (Break, Continue):
+    except Break, Continue:
         raise TemplateError("{{ break }} or {{ continue }} outside {{ range }}") from None
     except RecursionError:
         raise TemplateError("the template or one of its values is nested too deeply") from None

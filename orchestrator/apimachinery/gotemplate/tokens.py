@@ -77,7 +77,7 @@ def parse_string(quoted: str) -> str:
     try:
         text = ESCAPE.sub(_resolve_escape, quoted[1:-1])
         return text.encode("utf-16", "surrogatepass").decode("utf-16")  # This joins escaped surrogate pairs.
-    except (KeyError, ValueError, OverflowError):
+    except KeyError, ValueError, OverflowError:
         raise TemplateError(f"invalid escape in {quoted[:40]}") from None
 
 

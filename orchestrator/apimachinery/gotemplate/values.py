@@ -118,6 +118,6 @@ def _format_verb(verb: str, value: Any, precision: str | None) -> str:
                 return format(int(value), verb)
             case "f" | "e" | "g":
                 return format(float(value), f".{precision or 6}{verb}")
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         pass  # Like Go, report a value of the wrong type in the output.
     return f"%!{verb}({_format_nested_value(value)})"

@@ -332,7 +332,7 @@ class _ApplyOperation:
             if describe_type_mismatches(last, self.type) or describe_type_mismatches(self.live, self.type):
                 return None
             owned = self.layout.owned_fields(last, None)
-        except (ValueError, AttributeError):
+        except ValueError, AttributeError:
             return None
         changed, removed = self.layout.compare(last, self.live)
         return difference(difference(owned, changed or MEMBER), removed or MEMBER)

@@ -381,7 +381,7 @@ class ListLayout(Layout):
         news = self.index_elements(applied)
         olds = self.index_elements(live)
         if len(olds) == len(live) and list(olds) == list(news):  # the same elements in the same order
-            return list(map(self.items.merge, olds.values(), news.values()))
+            return list(map(self.items.merge, olds.values(), news.values(), strict=True))
         return interleave(
             self._pair_with_keys(live),
             list(news),

@@ -268,7 +268,7 @@ def _is_json_equal(left: Any, right: Any) -> bool:
     if isinstance(left, dict) and isinstance(right, dict):
         return left.keys() == right.keys() and all(_is_json_equal(left[key], right[key]) for key in left)
     if isinstance(left, list) and isinstance(right, list):
-        return len(left) == len(right) and all(map(_is_json_equal, left, right))
+        return len(left) == len(right) and all(map(_is_json_equal, left, right, strict=True))
     return bool(left == right)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import msgspec
 
@@ -25,8 +25,6 @@ SETTINGS_KINDS = {
     "ValidatingAdmissionWebhook": (API_VERSION, "WebhookAdmissionConfiguration"),
 }
 """The apiVersion and kind of each plugin's settings."""
-
-T = TypeVar("T")
 
 
 class PluginConfiguration(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -90,7 +88,7 @@ def _read_plugins(path: Path) -> tuple[PluginConfiguration, ...]:
     return plugins
 
 
-def _read_plugin_settings(path: Path, plugin: PluginConfiguration, settings_type: type[T]) -> tuple[Path, T]:
+def _read_plugin_settings[T](path: Path, plugin: PluginConfiguration, settings_type: type[T]) -> tuple[Path, T]:
     """The file that contains the settings of a plugin, and the settings."""
     api_version, kind = SETTINGS_KINDS[plugin.name]
     if plugin.path:

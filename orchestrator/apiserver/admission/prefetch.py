@@ -61,7 +61,7 @@ def iter_prefetch_keys(mirror: ObjectMirror, prefetch: PrefetchRequest) -> Itera
 def _decode_pod_spec(body: bytes) -> _PodSpec:
     try:
         return _decode_pod(body).spec or _PodSpec()
-    except (msgspec.DecodeError, msgspec.ValidationError):
+    except msgspec.DecodeError, msgspec.ValidationError:
         return _PodSpec()  # the handler of the verb reports the invalid body later
 
 

@@ -153,7 +153,7 @@ def _validate_issuer(issuer: Issuer) -> Iterable[str]:
     if issuer.certificate_authority:
         try:
             create_client_context(issuer.certificate_authority)
-        except (ssl.SSLError, ValueError):
+        except ssl.SSLError, ValueError:
             yield "certificateAuthority: expected PEM certificates"
 
 

@@ -134,5 +134,5 @@ def _verify_signature(token: str, key: dict[str, Any], algorithm: str) -> dict[s
     try:
         public = jwt.PyJWK(key, algorithm=algorithm)
         return jwt.decode(token, public, algorithms=[algorithm], options=checks)
-    except (jwt.PyJWTError, ValueError, TypeError):  # PyJWT raises TypeError if a number of the key is not a string
+    except jwt.PyJWTError, ValueError, TypeError:  # PyJWT raises TypeError if a number of the key is not a string
         return None

@@ -160,5 +160,5 @@ def _decrypt_session(token: str, secret: bytes) -> Session | None:
         return msgspec.msgpack.decode(
             AESGCM(secret).decrypt(data[:NONCE_BYTES], data[NONCE_BYTES:], None), type=Session
         )
-    except (ValueError, InvalidTag, msgspec.DecodeError):
+    except ValueError, InvalidTag, msgspec.DecodeError:
         return None

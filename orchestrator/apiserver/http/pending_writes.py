@@ -65,7 +65,7 @@ class PendingWrite:
 def _decode_names(body: bytes) -> _Names:
     try:
         return msgspec.msgpack.decode(body, type=_NewObject).metadata
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # The API server refuses such a body.
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:  # The API server refuses such a body.
         return _Names()
 
 

@@ -124,7 +124,9 @@ class WatchEventEncoder:
             events = (event for event in events if shard.matches(event[1]))
         for batch in _split_into_writes(events):
             types, items = zip(*batch, strict=True)
-            yield b"".join(map(self._frame_event, types, await self.offloader.run(self._encode_objects, items)))
+            yield b"".join(
+                map(self._frame_event, types, await self.offloader.run(self._encode_objects, items), strict=True)
+            )
             self.first = False
 
     def _encode_objects(self, items: Sequence[EncodedObject]) -> list[bytes]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Mapping, Sequence
-from typing import TypeVar, cast
+from typing import cast
 
 from msgspec.structs import replace
 
@@ -26,8 +26,6 @@ UNRECORDED = "this cluster records no history (setting history): give a revision
 BEFORE_NAMESPACE = (
     "the present namespace did not exist then, and earlier times need this permission at the cluster scope"
 )
-
-R = TypeVar("R")
 
 
 class PastStoreClient(StoreClient):
@@ -62,7 +60,7 @@ class PastStoreClient(StoreClient):
             max_bytes=max_bytes,
         )
 
-    async def _await_reply(self, reply: Awaitable[R]) -> R:
+    async def _await_reply[R](self, reply: Awaitable[R]) -> R:
         return await super()._await_reply(await_recorder_reply(reply))
 
 
@@ -113,7 +111,7 @@ class VisiblePastStoreClient(PastStoreClient):
                     raise self._call.forbidden(reason)
 
 
-async def await_recorder_reply(reply: Awaitable[R]) -> R:
+async def await_recorder_reply[R](reply: Awaitable[R]) -> R:
     """The recorder's reply. Its errors become API errors that say what is recorded."""
     try:
         return await reply

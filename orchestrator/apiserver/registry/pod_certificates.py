@@ -152,7 +152,7 @@ def _validate_issued_certificate(status: Object, spec: Object, now: float) -> li
         leaf = parse_certificates(chain)[0]
         if messages := check_alternative_names(leaf):
             return [invalid(_CHAIN, chain, messages[0])]
-    except (ValueError, IndexError):
+    except ValueError, IndexError:
         return [invalid(_CHAIN, chain, "issued certificate chain must consist of valid CERTIFICATE PEM blocks")]
     if leaf.public_key() != parse_stub_request(spec["stubPKCS10Request"]).public_key():
         return [invalid(_CHAIN, chain, "leaf certificate was not issued to the requested public key")]

@@ -19,7 +19,7 @@ def warn_of_unusable_key_pair(write: Write) -> None:
         return  # Validation refuses a missing entry.
     try:
         problem = _find_problem(base64.b64decode(data["tls.crt"] or ""), base64.b64decode(data["tls.key"] or ""))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         problem = UNREADABLE
     if problem:
         write.call.warnings.append(f"tls: {problem}")
@@ -38,6 +38,6 @@ def _find_problem(certificate: bytes, key: bytes) -> str:
         public_key = x509.load_pem_x509_certificate(certificate).public_key()
         # The check of an RSA key's primes would block the event loop, and the key is not used.
         private_key = load_pem_private_key(key, None, unsafe_skip_rsa_key_validation=True)
-    except (UnsupportedAlgorithm, x509.InvalidVersion):
+    except UnsupportedAlgorithm, x509.InvalidVersion:
         return UNREADABLE
     return "" if private_key.public_key() == public_key else "private key does not match public key"

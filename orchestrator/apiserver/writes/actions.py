@@ -97,6 +97,6 @@ def compute_write_key(call: Call, action: WriteAction) -> str:
         return call.key
     try:
         metadata = _decode_name(call.request.body).metadata
-    except (msgspec.DecodeError, msgspec.ValidationError):
+    except msgspec.DecodeError, msgspec.ValidationError:
         return call.key  # ``build_new_object`` reports what is wrong with the body
     return call.key + (metadata.name if metadata is not None else "")

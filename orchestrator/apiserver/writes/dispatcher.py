@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
@@ -49,8 +49,6 @@ if TYPE_CHECKING:
 BATCH_IDENTITY = Identity("system:batch")
 """The identity whose concurrency slot a message from many clients takes. Each such client has at most one in
 progress."""
-
-T = TypeVar("T")
 
 
 class RequestRoute(NamedTuple):
@@ -144,7 +142,7 @@ class RequestDispatcher:
         plan = self._stages.get_plan(action, call.resource, call.subresource, call.verb, restricted=restricted)
         return Write(call, action, plan, compute_write_key(call, action))
 
-    def _serve_message(
+    def _serve_message[T](
         self,
         seat: ConcurrencySlot,
         batches: Sequence[Batch],

@@ -6,7 +6,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from enum import StrEnum
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 import msgspec
 
@@ -26,7 +26,6 @@ from orchestrator.apiserver.writes.msgpack_template import PathStep
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import AFTER, Change, Value
 
-T = TypeVar("T")
 _AFTER_BYTES = str(AFTER).encode()
 
 
@@ -309,7 +308,7 @@ Auditor = Callable[[Write, Response], None]
 """Called with each write when it is answered, refused ones included."""
 
 
-class ReplyBuilder(Generic[T]):
+class ReplyBuilder[T]:
     """Collects the responses to the requests of one message. When the last response arrives, ``done`` gets what
     ``build_result`` returns."""
 

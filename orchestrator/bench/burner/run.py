@@ -249,7 +249,7 @@ class BenchmarkRun:
             requests_before = await self._read_operator_requests()
             cpu_before = await self._read_cpu_seconds()
             await run.execute()
-            process_cpu, actor_cpu = map(_subtract_seconds, await self._read_cpu_seconds(), cpu_before)
+            process_cpu, actor_cpu = map(_subtract_seconds, await self._read_cpu_seconds(), cpu_before, strict=True)
             await asyncio.sleep(job.job_pause)
             run.close()
         result = await summarize_job(api, job, run, api.retries - earlier_retries)

@@ -12,14 +12,12 @@ import zlib
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import compress, islice, pairwise
-from typing import TypeVar
 
 from orchestrator.api.files.syntax import FileSyntaxError, decode_text
 from orchestrator.bench.traces.cells import detect_decimal_mark
 from orchestrator.bench.traces.columns import Choice, Field, choose_columns, simplify_header
 from orchestrator.bench.traces.errors import TraceError
 
-T = TypeVar("T")
 Row = tuple[int, list[str]]
 """The number of a row, as a spreadsheet shows it, and the cells of the row."""
 
@@ -44,7 +42,7 @@ class Column:
     """The number of each row. All columns of a table share this list."""
     texts: list[str] = field(default_factory=list)
 
-    def parse_cells(self, parse: Callable[[str], T]) -> list[T]:
+    def parse_cells[T](self, parse: Callable[[str], T]) -> list[T]:
         """Apply ``parse`` to each cell. A ``ValueError`` becomes a ``TraceError`` that names the cell."""
         values = {}
         for text in dict.fromkeys(self.texts):

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from decimal import Decimal
 from functools import cache
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from orchestrator.bench.traces.cells import CellParser
 from orchestrator.bench.traces.columns import POD_FIELDS
@@ -15,8 +15,6 @@ from orchestrator.bench.traces.errors import TraceError
 from orchestrator.bench.traces.layouts import EXTRA_HEADERS, adapt_table, is_missing
 from orchestrator.bench.traces.spreadsheet import Schema, Table, read_table
 from orchestrator.bench.traces.times import parse_times
-
-T = TypeVar("T")
 
 MAX_PODS = 1_000_000
 MAX_DAYS = 366
@@ -89,12 +87,12 @@ class ColumnReader:
     table: Table
     decimal_mark: str
 
-    def read_required(self, name: str, parse: Callable[[CellParser, str], T]) -> list[T]:
+    def read_required[T](self, name: str, parse: Callable[[CellParser, str], T]) -> list[T]:
         column = self.table.columns[name]
         parser = CellParser(self.decimal_mark, column.unit)
         return column.parse_cells(lambda text: parse(parser, text))
 
-    def read_optional(self, name: str, parse: Callable[[CellParser, str], T], default: T) -> list[T]:
+    def read_optional[T](self, name: str, parse: Callable[[CellParser, str], T], default: T) -> list[T]:
         if name not in self.table.columns:
             return [default] * len(self.table.rows)
         return self.read_required(name, lambda parser, text: parse(parser, text) if text else default)
@@ -131,7 +129,7 @@ def _read_requests(reader: ColumnReader) -> list[Resources]:
     gpus = reader.read_optional("gpu", CellParser.parse_gpus, Decimal(0))
     if fractions := sum(amount != int(amount) for amount in gpus):
         reader.table.notes.append(f"rows with a fraction of a GPU, which is rounded up: {fractions:,}")
-    return list(map(cache(Resources), cpus, sizes, map(math.ceil, gpus)))
+    return list(map(cache(Resources), cpus, sizes, map(math.ceil, gpus), strict=True))
 
 
 def _check_times(pods: list[TracePod], table: Table) -> None:

@@ -105,14 +105,14 @@ def _find_key_holder(contents: DataDirContents) -> Path | None:
     return next((folder for folder in contents.daemon_dirs if (folder / KEYS_DIRECTORY).is_dir()), None)
 
 
-def _pack_node(contents: DataDirContents, now: float, node: str) -> Generator[bytes, None, None]:
+def _pack_node(contents: DataDirContents, now: float, node: str) -> Generator[bytes]:
     with open_volumes(contents, list_volumes(contents)) as (id_maps, members):
         manifest = Manifest(version=__version__, created=now, volumes=True, node=node, id_maps=id_maps)
         yield from pack_bytes(MANIFEST_FILE, msgspec.json.encode(manifest))
         yield from members
 
 
-def _pack_cluster(contents: DataDirContents, now: float, *, volumes: bool) -> Generator[bytes, None, None]:
+def _pack_cluster(contents: DataDirContents, now: float, *, volumes: bool) -> Generator[bytes]:
     settings = load_settings(contents)
     notes = _describe_differences(contents, settings)
     if settings.error:

@@ -37,7 +37,7 @@ def load_keys(path: Path) -> AgeKeys:
                 keys.recipients.append(keys.identities[-1].to_public())
             elif line and not line.startswith("#"):
                 keys.recipients.append(pyrage.x25519.Recipient.from_str(line))
-        except (pyrage.IdentityError, pyrage.RecipientError):
+        except pyrage.IdentityError, pyrage.RecipientError:
             raise BackupError(f"line {number} of {path} is not an age key") from None
     if not keys.recipients:
         raise BackupError(f"{path} contains no age key")

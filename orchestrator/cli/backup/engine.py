@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -37,8 +37,6 @@ sys.path.append("{PROGRAM_ROOT}")
 from orchestrator.cli.backup.engine_program import main
 main(sys.argv[1])
 """
-
-T = TypeVar("T")
 
 
 class VolumeEngine:
@@ -116,7 +114,7 @@ class VolumeEngine:
 
         return self._call_engine(run_container)
 
-    def _call_engine(self, call: Callable[[DockerEngine], Coroutine[Any, Any, T]]) -> T:
+    def _call_engine[T](self, call: Callable[[DockerEngine], Coroutine[Any, Any, T]]) -> T:
         if not self.is_podman and (problem := check_docker()):
             raise BackupError(problem.reason)
         try:

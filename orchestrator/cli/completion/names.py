@@ -91,7 +91,7 @@ def _adapt_to_argcomplete(completer: Completer) -> Callable[..., list[str]]:
     def complete(prefix: str, parsed_args: argparse.Namespace, **_: object) -> list[str]:
         try:
             return completer(prefix, parsed_args)
-        except (CommandError, KubeconfigError, OSError):
+        except CommandError, KubeconfigError, OSError:
             return []
 
     return complete

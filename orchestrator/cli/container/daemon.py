@@ -84,7 +84,7 @@ class DaemonContainer:
         """The record of the daemon in the container; None unless its API answers."""
         try:
             stored = json.loads(self._read_file(datadir.record_path(Path()).name))
-        except (EngineError, ValueError):
+        except EngineError, ValueError:
             return None
         names = {field.name for field in fields(DaemonRecord)}  # The daemon may be newer than this command.
         values = {name: value for name, value in stored.items() if name in names}

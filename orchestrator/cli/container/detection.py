@@ -63,7 +63,7 @@ def is_engine_separate() -> bool:
         is_desktop = "Docker Desktop" in version.get("Platform", {}).get("Name", "")
         kernel = os.uname().release
         return is_desktop or version.get("KernelVersion", kernel) != kernel or _has_other_namespaces(path)
-    except (OSError, ValueError, http.client.HTTPException):
+    except OSError, ValueError, http.client.HTTPException:
         return False
 
 

@@ -55,7 +55,7 @@ def create_cluster(options: argparse.Namespace) -> None:
     try:
         _start_cluster(cluster, plan, wait_seconds)
         merge_kubeconfig(cluster, kubeconfigs)
-    except (CommandError, OSError, KeyboardInterrupt):
+    except CommandError, OSError, KeyboardInterrupt:
         if not options.retain:
             with suppress(CommandError):  # The first error is the one that explains the failure.
                 remove_cluster(cluster, kubeconfigs)

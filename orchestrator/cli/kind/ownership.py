@@ -139,5 +139,5 @@ def query_engine(target: str) -> Any:
     try:
         path = find_address().socket
         return None if path is None else get_engine_json(str(path), target)
-    except (OSError, ValueError, http.client.HTTPException):
+    except OSError, ValueError, http.client.HTTPException:
         return None

@@ -9,7 +9,7 @@ import ssl
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import IO, Any, TypeVar
+from typing import IO, Any
 from urllib.parse import urlencode, urlsplit
 
 import msgspec
@@ -23,7 +23,6 @@ from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.kubeconfig.proxy import build_proxy_arguments
 from orchestrator.client.watch_timeouts import WATCH_SECONDS, WATCH_SLACK_SECONDS
 
-T = TypeVar("T")
 Object = dict[str, Any]
 Query = Mapping[str, str | int | bool | None]
 Headers = Any
@@ -98,7 +97,7 @@ class ApiConnection:
         code, data = self._exchange(method, path + format_query(query), payload, self._build_headers(accept, content))
         return code, decode_response_body(data, code)
 
-    def get_fields(self, path: str, query: Query, fields: type[T]) -> T:
+    def get_fields[T](self, path: str, query: Query, fields: type[T]) -> T:
         """GET a document, and decode only what the struct ``fields`` declares. Raises as ``request``."""
         _, data = self._exchange("GET", path + format_query(query), None, self._build_headers(JSON, JSON))
         try:

@@ -119,7 +119,7 @@ class Discovery:
             if self._now - self._file.stat().st_mtime > CACHE_SECONDS:
                 return None
             return msgspec.json.decode(self._file.read_bytes(), type=list[DiscoveredResource])
-        except (OSError, msgspec.MsgspecError):
+        except OSError, msgspec.MsgspecError:
             return None
 
     def _save_cache(self, resources: Sequence[DiscoveredResource]) -> None:

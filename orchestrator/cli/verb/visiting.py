@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiError
@@ -15,7 +15,6 @@ from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.results import ResultPrinter
 
 Object = dict[str, Any]
-T = TypeVar("T")
 CONFLICT_ATTEMPTS = 20
 """Controllers write an object's status several times in a row, and each write changes its resourceVersion."""
 
@@ -75,7 +74,7 @@ def report_no_match(session: CommandSession, *, is_failure: bool = False) -> Non
     print("No resources found", file=sys.stderr)
 
 
-def retry_on_conflict(read_and_write: Callable[[], T]) -> T:
+def retry_on_conflict[T](read_and_write: Callable[[], T]) -> T:
     """Repeat a write that depends on a read, if another client has written in between."""
     for _ in range(CONFLICT_ATTEMPTS - 1):
         try:

@@ -115,7 +115,7 @@ class CredentialPlugin:
                 (status.get("clientKeyData") or "").encode(),
                 datetime.fromisoformat(timestamp).timestamp() if timestamp else math.inf,
             )
-        except (ValueError, LookupError, TypeError, AttributeError):
+        except ValueError, LookupError, TypeError, AttributeError:
             raise self._build_error("did not print a valid ExecCredential") from None
         if api_version != self._api_version:
             raise self._build_error(f"printed the apiVersion {api_version!r} instead of {self._api_version!r}")

@@ -51,7 +51,7 @@ def resolve_host(host: str) -> str:
     """The first IP address for which ``host`` stands; "" if it has none."""
     try:
         return str(_look_up(host)[1][0])
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return ""
 
 
@@ -65,7 +65,7 @@ def resolve_local_address(host: str) -> str:
                 return ""
             # With the sysctl ip_nonlocal_bind, any address can be bound, but only an own address can be a source.
             probe.connect((socket_address[0], DISCARD_PORT, *socket_address[2:]))
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return ""
     return str(socket_address[0])
 
@@ -77,7 +77,7 @@ def find_source_address(host: str) -> str:
         with socket.socket(family, socket.SOCK_DGRAM) as probe:
             probe.connect(socket_address)
             return str(probe.getsockname()[0])
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return ""
 
 

@@ -29,7 +29,7 @@ def resolve_addresses_inline(loop: asyncio.AbstractEventLoop) -> None:
     async def getaddrinfo(host: Any, port: Any, *, flags: int = 0, **hints: int) -> Any:
         try:
             return socket.getaddrinfo(host, port, flags=flags | socket.AI_NUMERICHOST, **hints)
-        except (socket.gaierror, ValueError):
+        except socket.gaierror, ValueError:
             pass
         return await look_up_name(host, port, flags=flags, **hints)
 

@@ -67,7 +67,7 @@ def read_incarnation_record(data_dir: Path) -> IncarnationRecord | None:
     """The record; None if there is none or it is damaged. The next start rebuilds such a record from the store."""
     try:
         return msgspec.json.decode((data_dir / RECORD_FILE).read_bytes(), type=IncarnationRecord)
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None
 
 
@@ -123,7 +123,7 @@ def write_next_stamp(data_dir: Path, record: IncarnationRecord) -> None:
 def _read_stamp(data_dir: Path) -> int:
     try:
         return int((data_dir / STAMP_FILE).read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
 
 

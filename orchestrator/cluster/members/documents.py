@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 import msgspec
 
@@ -18,11 +17,9 @@ from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Get, Store
 ASK_SECONDS = 20.0
 """Longer than the store waits for a leader, so that the store's own explanation arrives."""
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True, slots=True)
-class SharedDocument(Generic[T]):
+class SharedDocument[T]:
     """The document at ``key``. A missing key counts as an empty object. Requests raise ``ActorError``."""
 
     key: str

@@ -56,7 +56,7 @@ class EncryptionGate(Actor):
             return record
         try:
             has_key = record.proposed_key in read_existing_keys(self._key_file)
-        except (KeysUnusable, OSError, UnicodeError):
+        except KeysUnusable, OSError, UnicodeError:
             has_key = False
         return replace(record, answers=record.answers | {self._member: has_key})
 

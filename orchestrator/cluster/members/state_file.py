@@ -69,7 +69,7 @@ def read_member_state(data_dir: Path) -> MemberState | None:
     path = data_dir / MEMBER_FILE
     try:
         state = msgspec.json.decode(path.read_bytes(), type=MemberState)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except (OSError, msgspec.DecodeError) as error:
         raise StartError(f"cannot read {path}: {error}") from error

@@ -49,7 +49,7 @@ def query_used_ranges(config: ClusterConfig) -> UsedRanges | None:
             read_used_networks(),
             compute_owner_hash(config.data_dir),
         )
-    except (OSError, ValueError, http.client.HTTPException):
+    except OSError, ValueError, http.client.HTTPException:
         return None
 
 

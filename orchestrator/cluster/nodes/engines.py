@@ -154,6 +154,6 @@ def _describe_group_remedy(path: Path) -> str:
         if group.gr_gid and pwd.getpwuid(os.getuid()).pw_name in group.gr_mem:
             return f"log in again so that your membership in the group {group.gr_name} applies"
         name = group.gr_name if group.gr_gid else "docker"
-    except (KeyError, OSError):
+    except KeyError, OSError:
         name = "docker"
     return f"join the group {name} (`sudo usermod -aG {name} $USER`) and log in again"

@@ -43,7 +43,7 @@ def read_systemd_state() -> str:
     command = ["systemctl", "is-system-running"]
     try:
         return subprocess.run(command, capture_output=True, text=True, timeout=REPLY_SECONDS).stdout.strip()
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
 
 

@@ -52,7 +52,7 @@ class BootstrapTokenCleaner(ExpiryController, kind=SECRETS):
         text = (obj.rest.get("data") or {}).get("expiration")
         try:
             return parse_time(base64.b64decode(text).decode()) if text else None
-        except (ValueError, binascii.Error):  # the token is unusable, but a user may still correct its expiration
+        except ValueError, binascii.Error:  # the token is unusable, but a user may still correct its expiration
             return None
 
 

@@ -59,7 +59,7 @@ def needs_token(encoded_token: str, key_id: str) -> bool:
     try:
         header = json.loads(base64.urlsafe_b64decode(base64.b64decode(encoded_token).partition(b".")[0] + b"=="))
         return bool(header["kid"] != key_id)
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return False  # The user has stored something else.
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Set
-from typing import TypeVar
 
 import msgspec
 
@@ -41,10 +40,9 @@ class _Page(msgspec.Struct):
     items: list[_Item] | None = None
 
 
-Document = TypeVar("Document", _ResourceList, _Page)
-
-
-def _parse_document(document: Object, schema: type[Document], target: Target) -> Document:
+def _parse_document[Document: (_ResourceList, _Page)](
+    document: Object, schema: type[Document], target: Target
+) -> Document:
     try:
         return msgspec.convert(document, schema)
     except msgspec.ValidationError as error:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from itertools import takewhile
-from typing import Any, Generic, Self, TypeVar, TypeVarTuple
+from typing import Any, Self
 
 import msgspec
 
@@ -90,11 +90,7 @@ class Dependents:
         return None
 
 
-Summary = TypeVar("Summary", bound=Dependents)
-Arguments = TypeVarTuple("Arguments")
-
-
-class _TrackedSummary(msgspec.Struct, Generic[Summary]):
+class _TrackedSummary[Summary: Dependents](msgspec.Struct):
     summary: Summary
     owner_uids: tuple[str, ...]
     changes: dict[str, View | None]
@@ -102,7 +98,7 @@ class _TrackedSummary(msgspec.Struct, Generic[Summary]):
     """What the summary was built from; None while the summary is incomplete."""
 
 
-class DependentsTracker(Generic[Summary]):
+class DependentsTracker[Summary: Dependents]:
     """The summaries of one controller, by the workload's key. Only ``refresh`` applies changes to a summary."""
 
     def __init__(self, kind: Kind, caches: Mapping[str, Cache]) -> None:
@@ -111,7 +107,7 @@ class DependentsTracker(Generic[Summary]):
         self._by_key: dict[str, _TrackedSummary[Summary]] = {}
         self._by_owner: dict[str, dict[str, _TrackedSummary[Summary]]] = {}
 
-    def refresh(
+    def refresh[*Arguments](
         self,
         key: str,
         owner_uids: tuple[str, ...],

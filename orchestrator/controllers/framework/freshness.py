@@ -100,7 +100,7 @@ class FreshnessTracker:
         """Have ``key`` wait until all caches reach the server's present revision. False: the server did not answer."""
         try:
             revision = await fetch_latest_revision(self._informers, self._kind)
-        except (StatusError, TransportError):
+        except StatusError, TransportError:
             return False
         self._lost_response_keys.discard(key)
         for cache in self._caches.values():

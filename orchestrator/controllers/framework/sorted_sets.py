@@ -5,12 +5,10 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import chain
-from typing import Any, TypeVar
-
-Entry = TypeVar("Entry", bound=int | tuple[Any, ...])
+from typing import Any
 
 
-class SortedGroups(dict[str, list[Entry]]):
+class SortedGroups[Entry: int | tuple[Any, ...]](dict[str, list[Entry]]):
     """A sorted list of entries for each group that has members. Only ``put`` and ``discard`` may change the lists."""
 
     __slots__ = ("_members",)
@@ -71,7 +69,7 @@ class RangeSet:
             self._bounds[low:high] = start + stop
 
     def iter_ranges(self) -> Iterator[range]:
-        return map(range, self._bounds[::2], self._bounds[1::2])
+        return map(range, self._bounds[::2], self._bounds[1::2], strict=True)
 
     def iter_missing(self, numbers: range) -> Iterator[int]:
         """The ``numbers`` that are not members, in ascending order."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -32,10 +32,7 @@ class ServiceMember(msgspec.Struct, frozen=True):
     hostname: str
 
 
-Group = TypeVar("Group", bound=Hashable)
-
-
-class Entry(NamedTuple, Generic[Group]):
+class Entry[Group: Hashable](NamedTuple):
     """What a controller writes about a pod. ``name`` is unique within ``group``."""
 
     pod_key: str
@@ -44,14 +41,14 @@ class Entry(NamedTuple, Generic[Group]):
     content: Object
 
 
-class _TrackedService(msgspec.Struct, Generic[Group]):
+class _TrackedService[Group: Hashable](msgspec.Struct):
     inputs: object
     groups: dict[Group, dict[str, Object]] = {}
     names_by_pod: dict[str, list[tuple[Group, str]]] = {}
     changed_pods: dict[str, None] = {}
 
 
-class EntryTracker(Generic[Group]):
+class EntryTracker[Group: Hashable]:
     """Keeps the entries of each Service, so that a reconcile reads only the pods that have changed.
 
     ``build_entries`` gets a Service and some of its pods. A caller may replace the content of an entry with an equal

@@ -103,7 +103,7 @@ def probe_server(url: str, authorities: str, retired_hashes: Collection[str] = (
     try:
         claimed = _fetch_cluster_info(url, None, PROBE_SECONDS)[0]
         list_ca_hashes(claimed.authority)
-    except (JoinError, ValueError):
+    except JoinError, ValueError:
         return None
     if pinned := _select_authorities(claimed.authority, {*list_ca_hashes(authorities), *retired_hashes}):
         try:

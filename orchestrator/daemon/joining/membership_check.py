@@ -105,7 +105,7 @@ async def update_membership_state(data_dir: Path, transport: HttpTransport) -> M
     if is_adopted and cluster.incarnation and has_later_incarnation(cluster, membership):
         try:
             is_adopted = await _is_node_known(Client(transport), membership.name)
-        except (StatusError, TransportError):
+        except StatusError, TransportError:
             return None
         if not is_adopted:
             reason = f"is not part of the cluster since {cluster.incarnation.format_origin()}"

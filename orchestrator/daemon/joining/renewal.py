@@ -168,7 +168,7 @@ class CertificateRenewer(Actor):
                 RENEWAL.report_success()
             elif self._problem:  # The next request waits for ``RETRY_SECONDS``.
                 RENEWAL.report_failure(self._problem)
-        except (ServerUnreachable, TransportError):
+        except ServerUnreachable, TransportError:
             return  # The kubelet already reports an unreachable API server.
         except (JoinError, StatusError, OSError) as failure:
             if str(failure) != self._problem:

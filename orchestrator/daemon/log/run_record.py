@@ -61,7 +61,7 @@ def read_last_run(data_dir: Path) -> LastRun | None:
         return LastRun(*json.loads((data_dir / datadir.LAST_RUN_FILE).read_bytes()))
     except FileNotFoundError:  # Earlier releases do not write the file.
         return LastRun(UNKNOWN, CLEAN) if os.path.exists(data_dir / RUNTIME_FILE) else None
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return LastRun(UNKNOWN, UNKNOWN)
 
 

@@ -17,7 +17,7 @@ def configure_malloc() -> None:
 
     try:
         mallopt = ctypes.CDLL(None).mallopt
-    except (OSError, AttributeError, TypeError):  # Windows raises TypeError.
+    except OSError, AttributeError, TypeError:  # Windows raises TypeError.
         return
     mallopt(M_ARENA_MAX, 1)
     mallopt(M_MMAP_THRESHOLD, RETAINED_BYTES)
@@ -33,5 +33,5 @@ def trim_heap() -> None:
 
     try:
         ctypes.CDLL(None).malloc_trim(0)
-    except (OSError, AttributeError, TypeError):  # Windows raises TypeError.
+    except OSError, AttributeError, TypeError:  # Windows raises TypeError.
         return

@@ -69,7 +69,7 @@ async def open_session(runtime: EmbeddedRuntime, session: KubeletSession, locati
         await session.open(location.node, request)
 
 
-async def iter_log_lines(runtime: EmbeddedRuntime, location: PodLocation, **options: Any) -> AsyncGenerator[str, None]:
+async def iter_log_lines(runtime: EmbeddedRuntime, location: PodLocation, **options: Any) -> AsyncGenerator[str]:
     """The lines of a container's log, with their line ends. ``options`` are fields of ``OpenLog``."""
     async with OwnedSession(runtime.system) as session:
         request = OpenLog(location.pod_uid, location.container, session.sink, **options)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 from urllib.parse import unquote
 
 from actors import Clock
@@ -16,7 +16,6 @@ from orchestrator.embedding.faults import Delay, Drop, FailWrite, HoldWatch, Lat
 
 RequestFault = Drop | Late | Delay | Refuse | TimeOut | Outage | FailWrite | HoldWatch | OldList
 READ_VERBS = (Verb.GET, Verb.LIST, Verb.WATCH)
-F = TypeVar("F")
 
 REASONS_BY_CODE = {
     400: "BadRequest",
@@ -144,20 +143,20 @@ class ActiveFaults:
         for active in list(self._active):
             self.end(active)
 
-    def find_matching(self, kind: type[F], call: ClientCall) -> list[tuple[F, ActiveFault]]:
+    def find_matching[F](self, kind: type[F], call: ClientCall) -> list[tuple[F, ActiveFault]]:
         """The faults of a type that hit ``call``."""
         matching = self.list_candidates(kind, call)
         for _, active in matching:
             active.record_match(call)
         return matching
 
-    def list_candidates(self, kind: type[F], call: ClientCall) -> list[tuple[F, ActiveFault]]:
+    def list_candidates[F](self, kind: type[F], call: ClientCall) -> list[tuple[F, ActiveFault]]:
         """Like ``find_matching``, for faults that have further conditions."""
         return [
             (active.fault, active) for active in self._active if isinstance(active.fault, kind) and active.matches(call)
         ]
 
-    def find_strongest(
+    def find_strongest[F](
         self, kind: type[F], call: ClientCall, amount: Callable[[F], float]
     ) -> tuple[float, ActiveFault | None]:
         """The largest ``amount`` (such as a delay) among ``kind`` faults that match ``call``, and its fault; else 0."""

@@ -4,16 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
 from functools import wraps
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 from orchestrator.embedding.injection.injector import Faults
 
-P = ParamSpec("P")
-T = TypeVar("T")
-Method = Callable[Concatenate[Faults, P], Coroutine[Any, Any, T]]
+type Method[**P, T] = Callable[Concatenate[Faults, P], Coroutine[Any, Any, T]]
 
 
-def delegate_to_faults(method: Method[P, T]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+def delegate_to_faults[**P, T](method: Method[P, T]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     """A method that calls ``method`` on the attribute ``faults`` of its object."""
 
     @wraps(method)

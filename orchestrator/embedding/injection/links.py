@@ -6,7 +6,7 @@ import asyncio
 import random
 from collections import Counter
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 from actors import Clock, Handle
 from orchestrator.apimachinery.errors import StatusError
@@ -33,7 +33,6 @@ UNREACHABLE_SECONDS = 5.0
 """A request over a cut link fails after this time."""
 MAX_KNOWN_CLIENTS = 100
 LINK_CUT_MESSAGE = "the link is cut"
-T = TypeVar("T")
 
 
 class CuttableWatch(Protocol):
@@ -238,7 +237,7 @@ class SimulatedLinks:
             await self._sleep_if_timeout(call, verdict)
             raise error_for_fault(verdict)
 
-    async def call_with_faults(self, call: ClientCall, send: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    async def call_with_faults[T](self, call: ClientCall, send: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """Let the server perform ``call``, with the faults of the response. Raises as ``apply_stream_faults``."""
         verdict = self.take_rejecting_fault(call) if self.faults else None
         if not is_request_still_applied(verdict):
@@ -315,5 +314,5 @@ async def _send_after_delay(clock: Clock, seconds: float, send: Callable[[], Cor
     await clock.sleep(seconds)
     try:
         await send()
-    except (TransportError, StatusError):
+    except TransportError, StatusError:
         return  # The caller already got an error, so nobody waits for the result of the late write.

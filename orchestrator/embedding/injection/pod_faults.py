@@ -121,7 +121,7 @@ class PodFaultTrigger(Reflector):
         """In a shared cluster, the pods that the previous test has left must not use up the fault."""
         try:
             namespace = await self._client.get(NAMESPACES, pod["metadata"]["namespace"])
-        except (StatusError, TransportError):
+        except StatusError, TransportError:
             return True
         return "deletionTimestamp" not in namespace["metadata"]
 
@@ -130,7 +130,7 @@ class PodFaultTrigger(Reflector):
             try:
                 if self._armed.is_over or not await self._effects.apply_effect(self._fault, pod):
                     return False
-            except (StatusError, TransportError, ActorError, NoSuchNode):  # such as a budget that refuses an eviction
+            except StatusError, TransportError, ActorError, NoSuchNode:  # such as a budget that refuses an eviction
                 return False
             self._armed.hits += 1
             self._armed.awaits_stream_until = 0.0

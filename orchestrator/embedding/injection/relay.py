@@ -8,7 +8,7 @@ watches through the relay, because a watch can be cut at any time; the events do
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar, assert_never
+from typing import Any, assert_never
 
 import msgspec
 
@@ -22,7 +22,6 @@ from orchestrator.store.protocol import WatchFrame
 
 RELAY_PATH = "fault-relay"
 
-T = TypeVar("T")
 RelayedWatches = dict[int, tuple[Ref[WatchFrame], Subscription]]
 """The subscriber and the subscription of each open watch of a worker process, by the id of the watch."""
 
@@ -122,7 +121,7 @@ async def _await_response(sending: Coroutine[Any, Any, Response]) -> Response:
         return Response(error.code, body=encode_part(error.status))
 
 
-async def _refuse_if_lost(sending: Coroutine[Any, Any, T]) -> T:
+async def _refuse_if_lost[T](sending: Coroutine[Any, Any, T]) -> T:
     try:
         return await sending
     except TransportError as error:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Awaitable
-from typing import TypeVar
 
 from actors import Actor, ActorError, Ask, Ref, System
 from orchestrator.apimachinery import errors
@@ -30,8 +29,6 @@ from orchestrator.store.protocol import WatchFrame
 WORKER_FAULTS_PATH = "faults"
 RELAY_SECONDS = 600.0
 """The timeout of a relayed request, which includes the delays of faults."""
-
-T = TypeVar("T")
 
 
 class SetFaultState(Ask[bool], wire_name="orchestrator.embedding.SetFaultState"):
@@ -141,7 +138,7 @@ class RelayedSubscription(MailboxSubscription):
         self._relay.tell_nowait(CloseRelayedWatch(self.watch))
 
 
-async def _await_relay(reply: Awaitable[T]) -> T:
+async def _await_relay[T](reply: Awaitable[T]) -> T:
     try:
         return await reply
     except ActorError as error:

@@ -52,7 +52,7 @@ class _Collector:
         return self._events.get_nowait()
 
 
-class Watch(AsyncGenerator[WatchEvent, None]):
+class Watch(AsyncGenerator[WatchEvent]):
     """An iterator over changes. It ends with ``aclose``, an ``async with`` block or a cancelled ``async for``."""
 
     def __init__(self, runtime: EmbeddedRuntime, resolve_query: QueryResolver, revision: int) -> None:

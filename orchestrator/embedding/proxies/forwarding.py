@@ -5,16 +5,13 @@ from __future__ import annotations
 import inspect
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from functools import partial, wraps
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar, overload
+from typing import Any, Concatenate, Self, overload
 
 from orchestrator.embedding.objects.watch import Watch
 from orchestrator.embedding.proxies.portal import Portal
 from orchestrator.embedding.virtual_time.clock import running_loop
 from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.watching import WatchEvent
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class Proxy:
@@ -58,10 +55,10 @@ class Proxy:
         return result
 
 
-class WatchProxy(Generator[WatchEvent, None, None]):
+class WatchProxy(Generator[WatchEvent]):
     """A watch for both ``for`` and ``async for``. It ends with ``close``, ``aclose`` or a ``with`` block."""
 
-    def __init__(self, watch: AsyncGenerator[WatchEvent, None], portal: Portal) -> None:
+    def __init__(self, watch: AsyncGenerator[WatchEvent], portal: Portal) -> None:
         self._watch = watch
         self._portal = portal
 
@@ -108,16 +105,16 @@ class WatchProxy(Generator[WatchEvent, None, None]):
 
 
 @overload
-def forward_method(
+def forward_method[**P, T](
     name: str,
     method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate[Any, P], T]: ...
 @overload
-def forward_method(
+def forward_method[**P](
     name: str, method: Callable[Concatenate[Any, P], Watch]
 ) -> Callable[Concatenate[Any, P], WatchProxy]: ...
 @overload
-def forward_method(name: str, method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[Any, P], T]: ...
+def forward_method[**P, T](name: str, method: Callable[Concatenate[Any, P], T]) -> Callable[Concatenate[Any, P], T]: ...
 def forward_method(name: str, method: Callable[..., Any]) -> Callable[..., Any]:
     """A method of a proxy with the signature and docstring of ``method``. The target may override ``method``."""
 

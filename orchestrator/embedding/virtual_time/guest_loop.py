@@ -13,7 +13,7 @@ import socket
 import weakref
 from collections.abc import Callable
 from contextlib import ExitStack, nullcontext
-from typing import Any, TypeVar
+from typing import Any
 
 import anyio.to_thread
 
@@ -33,7 +33,6 @@ AIOHTTP_CLEANUP_TIMER = ("aiohttp.helpers", "_weakref_handle")
 AIOHTTP_CLEANUP_DELAY_SECONDS = 86_400.0
 """The extra delay of the ``AIOHTTP_CLEANUP_TIMER`` timer, so that it fires 7 times in a virtual week, not 40,000
 times."""
-T = TypeVar("T")
 
 
 class NonBlockingSelector(selectors.DefaultSelector):
@@ -155,7 +154,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
         if sock.family in (socket.AF_INET, socket.AF_INET6):
             self._sockets[sock.getsockname()[1]] = sock
 
-    def run_in_executor(self, executor: Any, func: Callable[..., T], *args: Any) -> asyncio.Future[T]:  # type: ignore[override]
+    def run_in_executor[T](self, executor: Any, func: Callable[..., T], *args: Any) -> asyncio.Future[T]:  # type: ignore[override]
         future = super().run_in_executor(executor, func, *args)
         time_freeze = self._freeze_time()
         future.add_done_callback(lambda _: time_freeze.close())

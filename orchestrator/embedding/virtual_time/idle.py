@@ -81,7 +81,7 @@ class IdlenessMonitor(Actor):
     async def receive(self, message: CheckIdleness) -> None:
         try:
             is_paused = await self._idle.try_to_pause()
-        except (StatusError, TransportError):
+        except StatusError, TransportError:
             is_paused = False
         if is_paused:
             self._idle.keep_alives.call_on_resume(self._schedule_check)

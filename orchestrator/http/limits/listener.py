@@ -102,7 +102,7 @@ class Listener:
                 break
             try:
                 accepted, peer = listening.accept()
-            except (BlockingIOError, ConnectionAbortedError):
+            except BlockingIOError, ConnectionAbortedError:
                 return
             except OSError:  # The process has run out of file descriptors or buffers.
                 break

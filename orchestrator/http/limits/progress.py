@@ -31,7 +31,7 @@ def count_kernel_bytes(transport: asyncio.BaseTransport, request: int) -> int:
         import fcntl
 
         count = fcntl.ioctl(transport.get_extra_info("socket").fileno(), request, bytes(4))
-    except (ImportError, OSError):
+    except ImportError, OSError:
         return 0
     return int.from_bytes(count, sys.byteorder)
 

@@ -13,7 +13,7 @@ from grpclib.server import Server
 class DisconnectingServer(Server):
     """Closes the connections of its clients when it closes.
 
-    grpclib leaves them open, and since Python 3.12.1 ``wait_closed`` waits until each client has disconnected.
+    grpclib leaves them open, and ``wait_closed`` waits until each client has disconnected.
     """
 
     def __init__(self, services: Collection[Any]) -> None:

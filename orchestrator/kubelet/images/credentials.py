@@ -96,5 +96,5 @@ def _is_in_scope(scope: str, registry: str, path: str) -> bool:
     ``*.example.com``."""
     host, _, folder = scope.partition("/")
     patterns, names = host.split("."), registry.split(".")
-    host_matches = len(patterns) == len(names) and all(map(fnmatchcase, names, patterns))
+    host_matches = len(patterns) == len(names) and all(map(fnmatchcase, names, patterns, strict=True))
     return host_matches and path.startswith(folder)

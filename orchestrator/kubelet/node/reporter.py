@@ -169,7 +169,7 @@ class NodeReporter:
         if not self.config.adopted:
             try:
                 return await self._client.create(NODES, node), True
-            except (StatusError, TransportError):  # A webhook may take longer than the request.
+            except StatusError, TransportError:  # A webhook may take longer than the request.
                 with suppress(StatusError):
                     return await self._client.get(NODES, self.config.name), False
                 raise
@@ -258,7 +258,7 @@ class NodeReporter:
         self.may_have_changed = False
         try:
             node = await self._client.get(NODES, self.config.name)
-        except (StatusError, TransportError):
+        except StatusError, TransportError:
             self.may_have_changed = True
             return
         if _compute_node_digest(node) != self._status_digest:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import TypeVar
 
 from actors import Context
 from orchestrator.client.boundary import Guard, ObjectBoundary
@@ -17,8 +16,6 @@ from orchestrator.kubelet.pods.resize import pod_requests, spec_resources
 from orchestrator.kubelet.pods.state import PodState
 
 READING, ADMISSION, FIT_CHECK, SYNC = "reading", "admission", "fit check", "sync"
-
-T = TypeVar("T")
 
 
 class PodBoundary:
@@ -79,7 +76,7 @@ class PodBoundary:
     def end_backoff(self, uid: str) -> None:
         self._retries.get(uid, {}).pop(SYNC, None)
 
-    def evaluate(self, pod_state: PodState, step: str, function: Callable[[PodState], T]) -> T | None:
+    def evaluate[T](self, pod_state: PodState, step: str, function: Callable[[PodState], T]) -> T | None:
         """The result of a function without side effects; None if the function raises."""
         try:
             result = function(pod_state)
@@ -93,7 +90,7 @@ class PodBoundary:
         """The pods whose requests can be computed. A decision about one pod must not fail because of another pod."""
         return [pod_state for pod_state in pod_states if self.evaluate(pod_state, "requests", _compute_requests)]
 
-    async def attempt(self, pod_state: PodState, step: str, work: Callable[[PodState], Awaitable[T]]) -> T | None:
+    async def attempt[T](self, pod_state: PodState, step: str, work: Callable[[PodState], Awaitable[T]]) -> T | None:
         """The result of ``work``; None if it raises. Retries run in the background, and their results are dropped."""
 
         def retry() -> None:

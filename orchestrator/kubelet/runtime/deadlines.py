@@ -6,7 +6,7 @@ import asyncio
 import functools
 import inspect
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from orchestrator.kubelet.metrics.operations import OPERATION_TYPES, add_measurement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -17,10 +17,8 @@ as much for a sandbox."""
 UNLIMITED_OPERATIONS = frozenset(("ensure_image", "load_images", "unpack_image", "exec", "remove_tree", "set_owners"))
 """The operations whose duration depends on an amount of data, or that get their timeout from the caller."""
 
-RuntimeClass = TypeVar("RuntimeClass", bound=type)
 
-
-def add_deadlines(runtime_class: RuntimeClass) -> RuntimeClass:
+def add_deadlines[RuntimeClass: type](runtime_class: RuntimeClass) -> RuntimeClass:
     """Make each public coroutine method of the class raise ``RuntimeFailure`` after ``OPERATION_SECONDS``.
 
     The operations that have an ``operation_type`` are also measured for the node's metrics.

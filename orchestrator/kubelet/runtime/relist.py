@@ -93,7 +93,7 @@ class Relister:
             async with asyncio.timeout(LIST_SECONDS):
                 with RELIST_DURATION.measure():
                     listed = await self._list_containers()
-        except (RuntimeFailure, TimeoutError):
+        except RuntimeFailure, TimeoutError:
             return set()  # The health checks of the runtime report the failure.
         # The list may be older than a creation or a start that was recorded during the call.
         recorded = {key: known for key, known in self._known.items() if before.get(key) != known}

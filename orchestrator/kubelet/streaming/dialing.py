@@ -60,7 +60,7 @@ async def connect_through_runtime(runtime: PodSocketRuntime, sandbox_id: str, ip
     for address in ("::ffff:127.0.0.1", "::1"):
         try:
             sock = await runtime.create_pod_socket(sandbox_id)
-        except (RuntimeFailure, OSError):
+        except RuntimeFailure, OSError:
             with contextlib.suppress(OSError):
                 return await connect_to_pod(ip, port, None)
             raise  # A refusal at the pod's address says nothing about its localhost.

@@ -231,7 +231,7 @@ class SessionActor(Actor):
                     await self._stream.end_input()
                     continue
                 await self._stream.input(message.data)
-            except (RuntimeFailure, OSError):
+            except RuntimeFailure, OSError:
                 continue  # The program no longer reads. Its exit will be reported by the output task.
             taken += 1
             if taken >= INPUT_CREDIT // 2:

@@ -93,7 +93,7 @@ class LocalVolumeDirectories:
         try:
             with os.scandir(path) as entries:
                 has_files = next(entries, None) is not None
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             return VolumeDirectory(self.nodes, str(path))
         except PermissionError:
             has_files = True  # Only a container can have changed the directory's mode.

@@ -10,19 +10,17 @@ import os
 import threading
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 TIMEOUT_SECONDS = 5.0
 
-Result = TypeVar("Result")
 
 _stuck_threads: dict[Path, threading.Thread] = {}
 """The threads that did not end in time, by mount. There is at most one for each."""
 
 
-async def run_with_timeout(
+async def run_with_timeout[Result](
     mount: Path, work: Callable[[], Result], seconds: float = TIMEOUT_SECONDS, *, while_responsive: bool = False
 ) -> Result:
     """The result of ``work``, which uses the files of ``mount``. Raises ``RuntimeFailure`` if it takes too long, or if
@@ -75,11 +73,11 @@ def _call_in_loop(loop: asyncio.AbstractEventLoop, *call: object) -> None:
         loop.call_soon_threadsafe(function, *arguments)  # type: ignore[arg-type]
 
 
-def _set_result(future: asyncio.Future[Result], result: Result) -> None:
+def _set_result[Result](future: asyncio.Future[Result], result: Result) -> None:
     if not future.done():
         future.set_result(result)
 
 
-def _set_exception(future: asyncio.Future[Result], failure: Exception) -> None:
+def _set_exception[Result](future: asyncio.Future[Result], failure: Exception) -> None:
     if not future.done():
         future.set_exception(failure)

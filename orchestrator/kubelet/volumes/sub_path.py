@@ -33,8 +33,6 @@ def resolve_sub_path(volume: Path, relative_path: str) -> Path:
             _create_directories(root, target.relative_to(root).parts)
     except OSError as failure:
         raise _config_error(f"subPath {relative_path!r} could not be created: {failure.strerror}") from failure
-    except RuntimeError as failure:  # Before Python 3.13, this is how pathlib reports a loop.
-        raise _config_error(f"subPath {relative_path!r} is a loop of symbolic links") from failure
     return target
 
 

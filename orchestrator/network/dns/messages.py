@@ -113,7 +113,7 @@ def parse_answers(data: bytes) -> list[Record]:
     """Return the answers in another server's reply. A malformed reply has no answers."""
     try:
         message = dns.message.from_wire(data, ignore_trailing=True, one_rr_per_rrset=True)
-    except (dns.exception.DNSException, ValueError):
+    except dns.exception.DNSException, ValueError:
         return []
     return [
         Record(rrset.name.to_text(omit_final_dot=True), rrset.rdtype, rdata.to_text(), rrset.ttl)

@@ -296,7 +296,7 @@ class DnsServer(Actor):
             await self._answer_tcp_queries(reader, writer)
         except TimeoutError:
             writer.transport.abort()  # ``close`` would wait for a client that does not read.
-        except (asyncio.IncompleteReadError, OSError):
+        except asyncio.IncompleteReadError, OSError:
             pass  # The client closed the connection.
         finally:
             writer.close()

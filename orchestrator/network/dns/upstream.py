@@ -56,7 +56,7 @@ class UpstreamResolver:
         for server in self._servers:
             try:
                 reply = await asyncio.wait_for(exchange(*_parse_server_address(server), query), TIMEOUT_SECONDS)
-            except (TimeoutError, OSError, ValueError, asyncio.IncompleteReadError):
+            except TimeoutError, OSError, ValueError, asyncio.IncompleteReadError:
                 continue
             if reply is None or len(reply) < HEADER_BYTES:
                 continue

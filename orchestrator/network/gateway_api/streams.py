@@ -69,7 +69,7 @@ class StreamProxyServer:
                 await copy_both_directions(reader, writer, *upstream)
             finally:
                 upstream[1].close()
-        except (OSError, TimeoutError, ValueError):
+        except OSError, TimeoutError, ValueError:
             reset_connection(writer)
         finally:
             writer.close()
@@ -82,7 +82,7 @@ async def _connect_first_reachable(
         try:
             async with asyncio.timeout(CONNECT_SECONDS):
                 return await asyncio.open_connection(endpoint.address, endpoint.port)
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             continue
     return None
 

@@ -195,7 +195,7 @@ class Forwarder:
             host_port = endpoint.address, endpoint.port
             try:
                 connection = await client.get_connection(*host_port)
-            except (NotHttp2, ssl.SSLError):
+            except NotHttp2, ssl.SSLError:
                 raise
             except (OSError, TimeoutError) as error:
                 raise RequestNotSent from error
@@ -226,7 +226,7 @@ async def _send_and_discard(send: RequestSender, endpoint: Endpoint) -> None:
         async with asyncio.timeout(MIRROR_SECONDS), await send(endpoint) as response:
             async for _ in response.content.iter_any():
                 pass
-    except (RequestNotSent, aiohttp.ClientError, OSError):
+    except RequestNotSent, aiohttp.ClientError, OSError:
         return
 
 

@@ -85,7 +85,7 @@ class BackendGuard:
             return addresses
         try:
             records = await loop.getaddrinfo(host, None, type=socket.SOCK_STREAM)
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             return []
         # Many programs listen only on IPv4, so IPv6 addresses are used only if the name has no others.
         ipv4_records = [record for record in records if record[0] == socket.AF_INET]

@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Generic, TypeVar
 
-Rule = TypeVar("Rule")
-
-
-class PathIndex(Generic[Rule]):
+class PathIndex[Rule]:
     """Rules by their path, without its final slashes.
 
     A *literal* rule matches at most its path and the paths below. Other rules are candidates for every path.

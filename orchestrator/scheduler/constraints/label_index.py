@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator
-from typing import Generic, TypeVar
 
 from orchestrator.scheduler.constraints.terms import Labels, PodSelector
-
-T = TypeVar("T")
 
 Anchor = tuple[str | None, tuple[str, str] | None]
 """A namespace and a label. None stands for any namespace, or for any labels."""
@@ -24,7 +21,7 @@ def list_selector_anchors(selector: PodSelector) -> list[Anchor]:
     return [(scope, label) for label in (*labels.items(), None)]
 
 
-class AnchorIndex(Generic[T]):
+class AnchorIndex[T]:
     """Items by anchor or by any other key, in the order in which they were added."""
 
     def __init__(self) -> None:

@@ -94,7 +94,7 @@ class ClaimWriter:
                     return listing.revision
                 for claim in doubtful:
                     await self._set_finalizer(claim, False)
-            except (StatusError, TransportError):
+            except StatusError, TransportError:
                 await self._clock.sleep(RETRY_SECONDS)
 
     async def _retry_under_lock(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -45,7 +45,6 @@ from orchestrator.scheduler.profiles.plugin_args import (
 from orchestrator.scheduler.profiles.plugin_points import FILTER, POST_FILTER, PRE_ENQUEUE, SCORE
 
 ArgsByName = Mapping[str, PluginArgs]
-P = TypeVar("P", bound=PluginArgs)
 
 
 def build_profiles(configuration: SchedulerConfiguration) -> list[Profile]:
@@ -129,7 +128,7 @@ def _implemented_points(plugin: Any) -> frozenset[str]:
     return frozenset(point for point, kind in kinds if isinstance(plugin, kind))
 
 
-def get_plugin_args(args: ArgsByName, name: str, kind: type[P]) -> P:
+def get_plugin_args[P: PluginArgs](args: ArgsByName, name: str, kind: type[P]) -> P:
     plugin_args = args.get(name)
     return plugin_args if isinstance(plugin_args, kind) else kind()
 

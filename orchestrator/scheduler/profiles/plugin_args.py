@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import Any, TypeAlias
+from typing import Any
 
 import msgspec
 
@@ -16,7 +16,7 @@ CUSTOM_MAX_SCORE = 10
 LEAST_ALLOCATED, MOST_ALLOCATED, RATIO = "LeastAllocated", "MostAllocated", "RequestedToCapacityRatio"
 UNSATISFIABLE = ("DoNotSchedule", "ScheduleAnyway")
 
-ArgumentError: TypeAlias = tuple[str, str]
+type ArgumentError = tuple[str, str]
 """(path below the arguments, error message)"""
 
 

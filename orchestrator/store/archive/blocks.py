@@ -46,7 +46,7 @@ class BlockCodec:
         packed = block[len(PLAIN) :]
         try:
             return self._encrypt_if_secret(lz4.block.decompress(packed), packed, position)
-        except (lz4.block.LZ4BlockError, ValueError):  # A read of the damaged block reports the error.
+        except lz4.block.LZ4BlockError, ValueError:  # A read of the damaged block reports the error.
             return None
 
     def _encrypt_if_secret(self, data: bytes, packed: bytes, position: bytes) -> bytes | None:

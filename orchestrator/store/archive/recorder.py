@@ -12,7 +12,7 @@ import sqlite3
 import threading
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar, assert_never
+from typing import Any, assert_never
 
 from actors import Actor, AskTimeout, Exit, Ref, Refused
 from actors.delays import align_delay
@@ -53,7 +53,6 @@ PAUSE_SECONDS = 0.01
 RETRY_SECONDS = 5.0
 """The delay before a retry after a failure, such as a full disk. The store keeps the changes of the last minutes."""
 
-T = TypeVar("T")
 RECORDING = BackgroundWork(
     "history",
     "changes are not recorded in the history",
@@ -283,7 +282,7 @@ class HistoryRecorder(Actor):
             lambda: self._files.find_history_point(revision=query.revision, timestamp=query.at),
         )
 
-    async def _read_files(self, revision: int, read: Callable[..., T], *args: Any) -> T:
+    async def _read_files[T](self, revision: int, read: Callable[..., T], *args: Any) -> T:
         """Call ``read`` on the files, after fetching any missing changes up to ``revision``."""
         if revision > self._through or not self._ready.is_set():
             await self._catch_up()
@@ -294,7 +293,7 @@ class HistoryRecorder(Actor):
         except (LogError, sqlite3.Error) as error:
             raise Refused(UNUSABLE, f"the recorded history cannot be read: {error}") from error
 
-    async def _run_on_files(self, work: Callable[..., T], *args: Any) -> T:
+    async def _run_on_files[T](self, work: Callable[..., T], *args: Any) -> T:
         def run_locked() -> T:
             with self._thread_lock:
                 return work(*args)

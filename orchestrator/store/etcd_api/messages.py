@@ -5,7 +5,7 @@ Field names are those of etcd's protocol (``rpc.proto``). Their lowerCamelCase s
 
 from __future__ import annotations
 
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import orjson
@@ -14,7 +14,6 @@ from orchestrator.store.etcd_api.errors import INVALID_ARGUMENT, GatewayError
 
 EnumValue = str | int
 """A value of an enumeration: its name or its number."""
-R = TypeVar("R", bound=msgspec.Struct)
 
 
 class RangeRequest(msgspec.Struct, forbid_unknown_fields=True):
@@ -138,7 +137,7 @@ class EmptyRequest(msgspec.Struct):
 _decoders: dict[type[msgspec.Struct], msgspec.json.Decoder[Any]] = {}
 
 
-def decode_request(body: bytes, kind: type[R]) -> R:
+def decode_request[R: msgspec.Struct](body: bytes, kind: type[R]) -> R:
     """Decodes the JSON body of a request as ``kind``. Raises ``GatewayError``."""
     decoder = _decoders.get(kind)
     if decoder is None:
@@ -146,7 +145,7 @@ def decode_request(body: bytes, kind: type[R]) -> R:
     try:
         request: R = decoder.decode(body or b"{}")
         return request
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError):
+    except msgspec.MsgspecError, UnicodeDecodeError, RecursionError:
         pass
     try:
         return msgspec.convert(_keep_known_fields(orjson.loads(body), kind), kind, strict=False)

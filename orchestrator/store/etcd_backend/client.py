@@ -200,7 +200,7 @@ class EtcdClient:
                 self._token = response.get("token", "")
             return self._token
 
-    async def watch(self, start_revision: int) -> AsyncGenerator[WatchResponse, None]:
+    async def watch(self, start_revision: int) -> AsyncGenerator[WatchResponse]:
         """The responses to a watch of all keys.
 
         Ends by raising ``EtcdCompacted``, ``EtcdRefused`` or ``EtcdUnavailable``.

@@ -35,7 +35,7 @@ def decode_value(data: bytes) -> StoredValue:
     """Decodes a value from etcd. A value that another program wrote becomes a single part."""
     try:
         return _decoder.decode(data)
-    except (msgspec.MsgspecError, UnicodeDecodeError):
+    except msgspec.MsgspecError, UnicodeDecodeError:
         return StoredValue((data,))
 
 

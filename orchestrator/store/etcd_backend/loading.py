@@ -82,7 +82,7 @@ class MirrorLoader:
                     pass
         except EtcdCompacted as compacted:
             return compacted.revision
-        except (TimeoutError, EtcdUnavailable):
+        except TimeoutError, EtcdUnavailable:
             pass
         return 0
 

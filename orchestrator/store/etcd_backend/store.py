@@ -12,7 +12,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing
 from pathlib import Path
-from typing import Any, TypeVar, assert_never
+from typing import Any, assert_never
 
 from msgspec.structs import replace
 
@@ -112,7 +112,6 @@ MAX_STALLED_CHECKS = 3
 MAX_DEFERRED_EVENTS = 1_024
 """The most watch events that may be held back until the writes that caused them are answered."""
 
-T = TypeVar("T")
 WaitingGet = tuple[Get, asyncio.Future[GetReply]]
 ETCD_WATCH = BackgroundWork(
     "etcd-watch",
@@ -396,7 +395,7 @@ class EtcdStore(Actor):
 
     # Keys
 
-    async def _await_write(self, work: Awaitable[T]) -> T:
+    async def _await_write[T](self, work: Awaitable[T]) -> T:
         """Returns the reply after all watchers have been sent the change."""
         self._writes_in_flight += 1
         try:
@@ -518,7 +517,7 @@ class EtcdStore(Actor):
         return round(self.context.clock.time() * 1000)
 
 
-async def _translate_errors(work: Awaitable[T]) -> T:
+async def _translate_errors[T](work: Awaitable[T]) -> T:
     """Converts errors of etcd and of the connection to those of the store's protocol."""
     try:
         return await work

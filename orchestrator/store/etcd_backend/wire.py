@@ -57,7 +57,7 @@ def decode_response(schema: Schema, data: bytes, offset: int = 0) -> Message:
     """Skips the fields that ``schema`` lacks. Raises ``MalformedMessage``."""
     try:
         response = _decode_fields(schema, data, 0, len(data), offset)
-    except (LookupError, RecursionError):
+    except LookupError, RecursionError:
         raise MalformedMessage("expected a protobuf field") from None
     if "header" in schema.by_name and not response.get("header", {}).get("revision"):
         raise MalformedMessage("expected a revision in the response")

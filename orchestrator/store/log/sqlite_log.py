@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Coroutine, Iterable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from zlib import crc32
 
 from actors.durable.sqlite_lock import SqliteLock
@@ -53,8 +53,6 @@ UNKNOWN_SIZE = 1 << 62
 """The default ``size`` of a write. It is so large that the write never runs on the caller's thread."""
 READ_ROWS = 256
 """The number of rows of ``batches`` read at a time when the log is opened."""
-
-T = TypeVar("T")
 
 
 class SqliteLog:
@@ -317,7 +315,7 @@ class SqliteLog:
         connection.execute_inline(sql, parameters)
         return True
 
-    async def _await_shielded(self, call: Coroutine[Any, Any, T]) -> T:
+    async def _await_shielded[T](self, call: Coroutine[Any, Any, T]) -> T:
         """Lets a call on the thread finish even if the caller is cancelled. ``close`` waits for it."""
         return await asyncio.shield(self._running.start(call, "call of the log"))
 

@@ -36,7 +36,7 @@ def read_fields(value: Value, source: str) -> dict[str, str]:
         for step in path:
             encoded = _decode_raw_map(encoded)[step]
         content = msgspec.msgpack.decode(encoded)
-    except (LookupError, ValueError, msgspec.DecodeError):
+    except LookupError, ValueError, msgspec.DecodeError:
         return {}
     entries = content if isinstance(content, dict) else {"": content}
     return {f"{source}:{key}": text for key, text in entries.items() if isinstance(text, str)}

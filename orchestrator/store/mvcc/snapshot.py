@@ -8,7 +8,6 @@ is a copy). It is encoded chunk by chunk afterwards, while the store serves.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar
 
 import lz4.block
 import msgspec
@@ -21,9 +20,6 @@ from orchestrator.store.raft.config import Membership
 CHUNK_BYTES = 512 << 10
 """A chunk is complete when its parts reach this size. Encoding it takes about a millisecond."""
 CHUNK_ITEMS = 1_000
-
-
-T = TypeVar("T")
 
 
 class HeadChunk(msgspec.Struct, frozen=True, array_like=True, tag=0):
@@ -177,7 +173,7 @@ def _record_to_change(record: ChangeRecord) -> Change:
     return Change(value.key, parts, None, fields, value.lease, record.cause)
 
 
-def _split_into_chunks(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+def _split_into_chunks[T](items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
     """Splits ``items`` into lists. A list ends when it reaches ``CHUNK_ITEMS`` items or ``CHUNK_BYTES`` bytes."""
     chunk: list[T] = []
     size = 0

@@ -7,7 +7,7 @@ field. So with 5,000 kubelets that each watch their own node, an event of a pod 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from orchestrator.store.mvcc.directory import directory_of
 from orchestrator.store.mvcc.fields import get_field_source, read_fields
@@ -15,8 +15,6 @@ from orchestrator.store.mvcc.history import ChangeRecord
 
 MAX_ROUTES = 4096
 """The maximum number of key directories whose matching watcher groups are cached. A full cache is cleared."""
-
-W = TypeVar("W")
 
 
 class WatchFilter(NamedTuple):
@@ -28,7 +26,7 @@ class WatchFilter(NamedTuple):
     previous: bool
 
 
-class WatcherGroup(Generic[W]):
+class WatcherGroup[W]:
     """The watchers with the same filter."""
 
     __slots__ = ("filter", "members", "required_fields")
@@ -39,7 +37,7 @@ class WatcherGroup(Generic[W]):
         self.members: dict[int, W] = {}
 
 
-class _PrefixBucket(Generic[W]):
+class _PrefixBucket[W]:
     """The watcher groups of one key prefix. A group with fields is indexed by the field that fewest groups use."""
 
     __slots__ = ("_by_source", "_indexed_fields", "_unfiltered")
@@ -84,7 +82,7 @@ class _PrefixBucket(Generic[W]):
         return len(self._by_source.get(get_field_source(field[0]), {}).get(field, ()))
 
 
-class WatcherGroupIndex(Generic[W]):
+class WatcherGroupIndex[W]:
     """All watcher groups, with the indexes to find them."""
 
     def __init__(self) -> None:

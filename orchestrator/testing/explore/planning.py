@@ -6,7 +6,6 @@ import hashlib
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -45,7 +44,6 @@ KINDS_BY_PROMISE = (
 IRREPLACEABLE = ("namespace/", "customresourcedefinition/", "persistentvolumeclaim/", "persistentvolume/")
 """No plan deletes these objects, because their content would be lost."""
 ID_DIGITS = 6
-RequestT = TypeVar("RequestT", Read, Write)
 
 
 def build_plans(steps: Sequence[Step], runs: Sequence[RunResult], reference: Reference, *, rare: bool) -> list[Plan]:
@@ -122,7 +120,7 @@ def _number_reads(reads: Sequence[Read]) -> dict[tuple[Read, int], int]:
     return {(read, nth): nth for read, count in Counter(reads).items() if read.step for nth in range(1, count + 1)}
 
 
-def _select_requests(
+def _select_requests[RequestT: (Read, Write)](
     steps: Sequence[Step], runs: Sequence[dict[tuple[RequestT, int], int]], rare: bool
 ) -> Iterator[tuple[RequestT, int, int]]:
     """Each request of all runs, with its occurrence and its position. A repeated step adds only its new requests."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sys
 from contextlib import suppress
-from typing import TypeVar
 
 import msgspec
 
@@ -15,7 +14,6 @@ from orchestrator.testing.explore.records import RunResult
 from orchestrator.testing.explore.scenario import Scenario
 
 MAX_LINE_BYTES = 2**30
-T = TypeVar("T")
 
 
 class WorkerPool:
@@ -54,7 +52,7 @@ class WorkerPool:
                 await worker.communicate()
 
 
-async def _ask_worker(worker: asyncio.subprocess.Process, message: object, reply_type: type[T]) -> T:
+async def _ask_worker[T](worker: asyncio.subprocess.Process, message: object, reply_type: type[T]) -> T:
     assert worker.stdin is not None
     assert worker.stdout is not None
     worker.stdin.write(msgspec.json.encode(message) + b"\n")

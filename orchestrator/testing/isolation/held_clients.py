@@ -47,7 +47,7 @@ def read_address(location: str) -> Address | None:
             clusters.update({entry["name"]: entry.get("cluster") for entry in document.get("clusters") or ()})
     try:
         return parse_address(str(clusters[contexts[current]["cluster"]]["server"]))
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         return None
 
 

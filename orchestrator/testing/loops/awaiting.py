@@ -40,5 +40,5 @@ def passes_coroutines_on(fixture: Callable[..., Any], name: str, test: Callable[
 def _read_source(function: Callable[..., Any]) -> str:
     try:
         return inspect.getsource(function)
-    except (OSError, TypeError):
+    except OSError, TypeError:
         return ""

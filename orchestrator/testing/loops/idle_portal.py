@@ -7,13 +7,11 @@ import threading
 from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 from actors.system import RUNNING
 from orchestrator.embedding.proxies.portal import Portal
 from orchestrator.embedding.virtual_time.clock import running_loop
-
-T = TypeVar("T")
 
 SLICE_SECONDS = 0.01
 """How long another thread runs a lent loop at a time."""
@@ -65,7 +63,7 @@ class IdlePortal(Portal):
             self._wakeup.set()
             thread.join()
 
-    def _wait_for_result(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def _wait_for_result[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         if threading.current_thread() is not self._test_thread:
             future = asyncio.run_coroutine_threadsafe(coroutine, self.loop)
             while not wait([future], PAUSE_SECONDS).done:
@@ -78,7 +76,7 @@ class IdlePortal(Portal):
         with ThreadPoolExecutor(1) as helper:  # The caller is a fixture on another loop, and loops cannot be nested.
             return helper.submit(self._run_loop, coroutine).result()
 
-    async def _await_result(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    async def _await_result[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         return self._wait_for_result(coroutine)
 
     def _run_slice(self, is_needed: Callable[[], bool]) -> None:
@@ -89,7 +87,7 @@ class IdlePortal(Portal):
             finally:
                 self._lock.release()
 
-    def _run_loop(self, coroutine: Coroutine[Any, Any, T]) -> T:
+    def _run_loop[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         with self._lock:
             self._move_to_thread(threading.current_thread())
             try:

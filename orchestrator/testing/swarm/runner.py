@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -42,7 +42,6 @@ from orchestrator.testing.swarm.scenario import (
     Write,
 )
 
-T = TypeVar("T")
 BUSY_CONTROLLERS = (
     *("deployment", "replicaset", "statefulset", "daemonset", "job", "endpointslice", "garbage-collector"),
     *("node-lifecycle", "taint-eviction", "resourcequota"),
@@ -204,7 +203,7 @@ class ScenarioRunner:
             revision = int(written["metadata"]["resourceVersion"])
             self.acknowledged.append(AcknowledgedWrite(f"{CONFIGMAPS.prefix}default/{name}", revision, value))
 
-    async def _retry_until_acknowledged(self, action: Callable[[Cluster], Awaitable[T]]) -> T | None:
+    async def _retry_until_acknowledged[T](self, action: Callable[[Cluster], Awaitable[T]]) -> T | None:
         """Repeat ``action`` until a server acknowledges it. A rejected request of the user is a violation."""
         clock = self._cluster.clock
         end = clock.monotonic() + USER_SECONDS
@@ -236,7 +235,7 @@ async def _delete_pod(contact: Cluster, share: float, force: bool) -> None:
         await contact.client.delete(PODS, chosen["name"], "default", **options)
 
 
-def _pick_by_fraction(fraction: float, items: Sequence[T]) -> T:
+def _pick_by_fraction[T](fraction: float, items: Sequence[T]) -> T:
     return items[int(fraction * len(items))]
 
 

@@ -100,7 +100,7 @@ async def repeat(call):
     while True:
         try:
             return await call()
-        except (ActorError, TimeoutError):
+        except ActorError, TimeoutError:
             await asyncio.sleep(0.2)
 
 

@@ -218,7 +218,7 @@ def includes(shown, expected):
     if isinstance(expected, dict):
         return all(key in shown and includes(shown[key], item) for key, item in expected.items())
     if isinstance(expected, list):
-        return len(shown) == len(expected) and all(map(includes, shown, expected))
+        return len(shown) == len(expected) and all(map(includes, shown, expected, strict=True))
     return shown == expected
 
 

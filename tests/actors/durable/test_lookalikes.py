@@ -27,7 +27,7 @@ class InUnion(Actor):
 
 
 class InList(Actor):
-    field: "list[Durable[int]]"
+    field: "list[Durable[int]]"  # noqa: UP037
 
 
 class InClassVariable(Actor):

@@ -1,7 +1,6 @@
 """Unions of models and dataclasses. Most classes here have the same fields, so only their names tell them apart."""
 
 import sqlite3
-import sys
 from contextlib import closing
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -58,7 +57,7 @@ class Priced:
 
 @dataclass
 class Turn:
-    parts: "list[User | Assistant | Thread]"
+    parts: "list[User | Assistant | Thread]"  # noqa: UP037
     count: int = field(default=0, init=False)
 
     def __post_init__(self):
@@ -108,9 +107,10 @@ CASES = [
     (list[Pair], [Pair(Assistant("a"), 1)]),
     (list[Entry], [{"part": ToolCall(text="a")}]),
 ]
-if sys.version_info >= (3, 12):
-    exec("type Part = User | Assistant; type Tree = Part | list[Tree]; type Many[X] = list[X | Text]")
-    CASES += [(Tree, [[Assistant("a")], User("a")]), (Many[Part], [Assistant("a"), Text(text="a")])]  # noqa: F821
+type Part = User | Assistant
+type Tree = Part | list[Tree]
+type Many[X] = list[X | Text]
+CASES += [(Tree, [[Assistant("a")], User("a")]), (Many[Part], [Assistant("a"), Text(text="a")])]
 
 
 class Echo(Actor):

@@ -167,7 +167,7 @@ async def test_a_killed_worker_is_a_crash_and_all_that_was_there_is_placed_again
         async def has_new_pid() -> bool:
             try:
                 return await resident.ask(Pid(), timeout=0.5) != first
-            except (Down, TimeoutError):
+            except Down, TimeoutError:
                 return False
 
         await wait_until(has_new_pid)
@@ -187,7 +187,7 @@ async def test_a_worker_that_does_not_answer_is_killed_and_started_again() -> No
         async def has_new_pid() -> bool:
             try:
                 return await resident.ask(Pid(), timeout=0.5) != first
-            except (Down, TimeoutError):
+            except Down, TimeoutError:
                 return False
 
         await wait_until(has_new_pid)
@@ -290,5 +290,5 @@ async def test_a_factory_without_a_name_is_refused_before_anything_starts() -> N
 async def _has_total(counter: Ref[Any], expected: int) -> bool:
     try:
         return await counter.ask(Total(), timeout=0.5) == expected
-    except (Down, TimeoutError):
+    except Down, TimeoutError:
         return False

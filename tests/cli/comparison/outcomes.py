@@ -61,7 +61,7 @@ def read_output(words, output):
     if form in ("yaml", "json") and words[0] != "exec":
         try:
             return flatten([document for document in parse_documents(output) if document])
-        except (ValueError, yaml.YAMLError):
+        except ValueError, yaml.YAMLError:
             return output
     if form.startswith(("jsonpath", "go")):  # Podium ends the output with a newline.
         return mask_text("".join(output.split()))

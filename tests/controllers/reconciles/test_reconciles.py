@@ -50,7 +50,7 @@ def is_match(actual, expected):
     if isinstance(expected, dict) and isinstance(actual, dict):
         return all(is_match(actual.get(name), value) for name, value in expected.items())
     if isinstance(expected, list) and isinstance(actual, list):
-        return len(actual) == len(expected) and all(map(is_match, actual, expected))
+        return len(actual) == len(expected) and all(map(is_match, actual, expected, strict=True))
     if isinstance(expected, str) and isinstance(actual, str):
         return fnmatchcase(actual, expected)
     return actual == expected

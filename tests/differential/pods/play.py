@@ -8,7 +8,6 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field
 from functools import cache, partial
 from pathlib import Path
-from typing import TypeVar
 
 from orchestrator.client.kinds import PODS
 from orchestrator.client.protocol import PatchType
@@ -32,7 +31,6 @@ POLL_SECONDS = 0.5
 SIMULATED_PARTS = ("status", "events")
 
 Node = RealNode | SimulatedNode
-T = TypeVar("T")
 
 
 @dataclass
@@ -165,7 +163,7 @@ async def replay_recording(node: Node, runtime: str, recording: Recording) -> Co
     return comparison
 
 
-async def run_limited(jobs: Iterable[Callable[[], Awaitable[T]]], limit: int) -> list[T]:
+async def run_limited[T](jobs: Iterable[Callable[[], Awaitable[T]]], limit: int) -> list[T]:
     """Run at most ``limit`` jobs at once. Their starts are a second apart, so that the node keeps up."""
     slots = asyncio.Semaphore(limit)
 

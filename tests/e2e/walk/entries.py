@@ -72,7 +72,7 @@ class Writer:
         headers = {"Content-Type": MERGE if method == "PATCH" else "application/json"}
         try:
             code, _, content = self.server.exchange(method, path, None if body is None else payload, headers)
-        except (ConnectionError, SSLEOFError):  # The server has closed an idle connection.
+        except ConnectionError, SSLEOFError:  # The server has closed an idle connection.
             code, _, content = self.server.exchange(method, path, None if body is None else payload, headers)
         return code, orjson.loads(content) if content.startswith(b"{") else {}
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from http.client import RemoteDisconnected
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import orjson
 
@@ -62,9 +62,6 @@ THREADS = 16
 DECISIONS = ("code", "object", "field", "wording")
 """The classes of differences. A sequence counts for the first class that it has."""
 
-T = TypeVar("T")
-R = TypeVar("R")
-
 
 @dataclass(slots=True)
 class Outcome:
@@ -90,7 +87,7 @@ def prepare(server: ApiServerClient) -> None:
             time.sleep(0.2)
 
 
-def run_by_kind(server: ApiServerClient, run: Callable[[T], R], items: list[T], kinds: list[str]) -> list[R]:
+def run_by_kind[T, R](server: ApiServerClient, run: Callable[[T], R], items: list[T], kinds: list[str]) -> list[R]:
     """The result of ``run`` for each item. Kinds run side by side, but those that affect others run afterwards."""
     results: dict[int, R] = {}
 

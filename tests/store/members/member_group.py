@@ -109,7 +109,7 @@ class MemberGroup:
         gateway = GatewayClient(self.hosts[number])
         try:
             return await gateway.call(path, body, seconds)
-        except (OutcomeUnknown, NotServed):
+        except OutcomeUnknown, NotServed:
             return None
         finally:
             gateway.close()

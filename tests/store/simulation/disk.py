@@ -29,7 +29,7 @@ class DiskDelay:
     def __init__(self, milliseconds: float) -> None:
         self.milliseconds = milliseconds
 
-    def __await__(self) -> Generator[DiskDelay, None, None]:
+    def __await__(self) -> Generator[DiskDelay]:
         yield self
 
 

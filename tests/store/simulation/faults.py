@@ -24,7 +24,7 @@ FIRST_READER = 100
 SCRIPT_MILLISECONDS = 2500.0
 """Maximum time that a script waits for a condition; then the script is dropped."""
 
-Script = Generator[Callable[[], bool], None, None]
+Script = Generator[Callable[[], bool]]
 
 
 class FaultEnvironment(Users, Protocol):
@@ -291,7 +291,7 @@ class FaultInjector:
         def ignore_rejection() -> None:
             try:
                 action()
-            except (NotLeader, UnsafeMembershipChange):
+            except NotLeader, UnsafeMembershipChange:
                 pass
 
         node.do(ignore_rejection)

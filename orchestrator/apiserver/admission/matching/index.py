@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.groups.admission_rules import REVIEWS
@@ -21,13 +21,6 @@ from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Operation, Write
 
 GROUP = "admissionregistration.k8s.io"
-
-PhaseT = TypeVar("PhaseT", bound=Hashable)
-"""Mutating or validating admission."""
-EntryT = TypeVar("EntryT")
-"""A webhook, or a policy with one binding."""
-MatchT = TypeVar("MatchT")
-"""An entry together with how its rules match a kind of request."""
 
 
 class EntryKey(NamedTuple):
@@ -50,7 +43,7 @@ class MatchSelectors(NamedTuple):
     """Whether the selection depends neither on the caller nor on the object's name."""
 
 
-class _RequestMatches(Generic[MatchT]):
+class _RequestMatches[MatchT]:
     """The matches for one kind of request, indexed by their namespace selector and then by their object selector."""
 
     def __init__(self, operation: str, resource: Resource, equivalents: Sequence[Resource], subresource: str) -> None:
@@ -94,7 +87,7 @@ class _RequestMatches(Generic[MatchT]):
         return sorted({key for index in indexes for label_set in label_sets for key in index.find_selecting(label_set)})
 
 
-class CoverageIndex(ABC, Generic[PhaseT, EntryT, MatchT]):
+class CoverageIndex[PhaseT: Hashable, EntryT, MatchT](ABC):
     """Finds the entries whose rules cover an operation, resource and subresource.
 
     The matches of a kind of request are computed at its first use, updated with each entry, and discarded when the

@@ -95,7 +95,7 @@ class WebhookClient:
             options["proxy"] = find_proxy(url)
         try:
             return await _post_and_read(session, target, body, options)
-        except (aiohttp.ServerDisconnectedError, ConnectionResetError):
+        except aiohttp.ServerDisconnectedError, ConnectionResetError:
             return await _post_and_read(session, target, body, options)  # retry: the webhook closed an idle connection
         except aiohttp.ClientHttpProxyError as error:  # Its text has the proxy's URL, which may contain a password.
             raise CallFailed(f'Post "{url}": the proxy answered {error.status}') from error

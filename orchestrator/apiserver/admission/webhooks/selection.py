@@ -57,7 +57,7 @@ class WebhookSelector:
                 and (write.is_heavy or self._meets_conditions(write, invocation))
                 for invocation in self.registry.find_candidates(plural, write)
             )
-        except (errors.StatusError, DecisionPending):
+        except errors.StatusError, DecisionPending:
             return True
 
     async def is_selected(self, write: Write, invocation: WebhookInvocation) -> bool:

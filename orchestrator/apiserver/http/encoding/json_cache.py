@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import TypeVar
 
 import msgspec
 import orjson
@@ -41,10 +40,8 @@ _PORT_KEY = rb'"(?:containerPort|port)":([0-9]+),"protocol":"[A-Z]+"\}'
 _find_ports = re.compile(rb"k:\{(?!%b)(?:%b)?" % (_PLAIN_KEY, _PORT_KEY)).findall
 """Returns the port number of each key that is not plain, or empty bytes if the key is no port."""
 
-T = TypeVar("T")
 
-
-def cache_small_parts(entries: int) -> Callable[[Callable[[bytes], T]], Callable[[bytes], T]]:
+def cache_small_parts[T](entries: int) -> Callable[[Callable[[bytes], T]], Callable[[bytes], T]]:
     def decorate(encode: Callable[[bytes], T]) -> Callable[[bytes], T]:
         encode_cached = bounded_cache(entries, PART_BYTES)(encode)
         return lambda part: encode_cached(part) if len(part) <= MAX_PART_BYTES else encode(part)

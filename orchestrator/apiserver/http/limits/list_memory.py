@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from http import HTTPStatus
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -37,8 +37,6 @@ MAX_USER_LIST_BYTES = 64 * 1024 * 1024
 """A user's large lists wait while the user's other lists, except the largest, hold this much."""
 MAX_LIST_BYTES = 256 * 1024 * 1024
 """Large lists wait while the lists of several users hold this much."""
-
-T = TypeVar("T")
 
 
 @dataclass(slots=True)
@@ -106,7 +104,7 @@ class ListMemory:
         if not admitted.done():
             raise errors.too_many_requests("too many large responses are being read, please try again later")
 
-    async def hold(self, claim: ListClaim, values: list[T], measure: Callable[[T], int], buffer_bytes: int) -> None:
+    async def hold[T](self, claim: ListClaim, values: list[T], measure: Callable[[T], int], buffer_bytes: int) -> None:
         """End the build, and replace ``values`` by equal ones that other lists hold. Small lists are not counted.
 
         ``buffer_bytes`` is the memory that sending takes besides the values.
@@ -121,7 +119,7 @@ class ListMemory:
             values[:] = [shared.value for shared in claim.held]
         self._end_build(claim)
 
-    def _share(self, claim: ListClaim, value: T, measure: Callable[[T], int]) -> None:
+    def _share[T](self, claim: ListClaim, value: T, measure: Callable[[T], int]) -> None:
         if (shared := self._shared.get(value)) is None:
             shared = self._shared[value] = _Shared(value, measure(value))
             claim.added_bytes += shared.size

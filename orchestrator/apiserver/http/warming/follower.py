@@ -123,7 +123,7 @@ class KindFollower:
                 try:
                     if not await self._list_and_watch():
                         return
-                except (ActorError, errors.StatusError):  # Such as a restart of the store, or a compacted revision.
+                except ActorError, errors.StatusError:  # Such as a restart of the store, or a compacted revision.
                     await self._tools.context.clock.sleep(RETRY_SECONDS)
         finally:
             self._drop_encodings()

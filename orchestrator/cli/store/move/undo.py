@@ -72,7 +72,7 @@ def _find_key_file(data_dir: Path, marker: MoveMarker, current: ClusterConfig) -
     """The key file of the next start, which has the options from before the move unless their files are gone."""
     try:
         key_file = build_start_config(data_dir, marker.options).encryption_keys
-    except (ConfigError, OSError):
+    except ConfigError, OSError:
         key_file = current.encryption_keys
     return key_file if key_file and key_file.exists() else None
 

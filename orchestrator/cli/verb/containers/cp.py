@@ -99,8 +99,6 @@ def upload_to_container(executor: ContainerExecutor, source: Path, target: str, 
 
 
 def download_from_container(executor: ContainerExecutor, source: str, target: Path, archive: IO[bytes]) -> None:
-    if not hasattr(tarfile, "data_filter"):
-        raise CommandError("podium cp needs Python 3.11.4 or later, which unpacks an archive safely")
     folder, name = posixpath.split(posixpath.normpath(source))
     name = name or "."
     if failure := executor.run(["tar", "-cf", "-", "-C", folder or ".", name], sink=archive):

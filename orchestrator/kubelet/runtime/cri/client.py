@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import AsyncIterator, Iterator, Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from grpclib.client import Channel, StreamStreamMethod, UnaryStreamMethod, UnaryUnaryMethod
 from grpclib.const import Status
@@ -22,8 +22,6 @@ HEALTH_CHECK_SECONDS = 10.0
 """Timeout of a health check."""
 IMAGE_CALLS = ("ListImages", "ImageStatus", "PullImage", "RemoveImage")
 NO_METADATA: Mapping[str, str] = {}
-
-Reply = TypeVar("Reply")
 
 
 class CallFailure(RuntimeFailure):
@@ -55,14 +53,14 @@ class CriClient:
         self.socket = socket
         self._channel = Channel(path=str(socket))
 
-    async def call(
+    async def call[Reply](
         self, method: str, request: Any, reply: type[Reply], *, reason: str, seconds: float | None = REQUEST_SECONDS
     ) -> Reply:
         """Call a method of CRI. Raises ``CallFailure`` with ``reason``."""
         service = "ImageService" if method in IMAGE_CALLS else "RuntimeService"
         return await self.call_path(f"/runtime.v1.{service}/{method}", request, reply, reason=reason, seconds=seconds)
 
-    async def call_path(
+    async def call_path[Reply](
         self,
         path: str,
         request: Any,
@@ -78,7 +76,7 @@ class CriClient:
             response: Reply = await method(request, timeout=seconds, metadata=dict(metadata))
             return response
 
-    async def stream(
+    async def stream[Reply](
         self, path: str, request: Any, reply: type[Reply], *, reason: str, metadata: Mapping[str, str] = NO_METADATA
     ) -> AsyncIterator[Reply]:
         """Yield the replies of a method that streams them."""

@@ -83,7 +83,7 @@ def read_sandbox_image(info: Mapping[str, str]) -> str:
     """The image of sandboxes in the verbose status of containerd; "" if it names none."""
     try:
         return str(json.loads(info.get("config", "{}")).get("sandboxImage") or "")
-    except (AttributeError, ValueError):
+    except AttributeError, ValueError:
         return ""
 
 
@@ -100,7 +100,7 @@ def read_image_folder(info: Mapping[str, str]) -> str:
     """Where images are kept, by the verbose status of containerd; else the usual place of CRI-O."""
     try:
         return str(json.loads(info["config"])["containerdRootDir"])
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return "/var/lib/containers/storage"
 
 
@@ -109,7 +109,7 @@ def manages_cgroups(info: Mapping[str, str]) -> bool:
     try:
         runtimes = json.loads(info["config"])["containerd"]["runtimes"]
         return not any((runtime.get("options") or {}).get("SystemdCgroup") for runtime in runtimes.values())
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         return False
 
 
@@ -117,7 +117,7 @@ def supports_cdi(version: str, info: Mapping[str, str]) -> bool:
     """Whether containerd takes CDI devices, by its verbose status. Otherwise it ignores them silently."""
     try:
         is_disabled = json.loads(info["config"])["enableCDI"] is False
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         is_disabled = False
     return parse_engine_version(version) >= (1, 7, 2) and not is_disabled
 
@@ -132,7 +132,7 @@ def choose_cgroup_parent(info: Mapping[str, str], handler: str) -> str:
         config = json.loads(info["config"])["containerd"]
         options = config["runtimes"][handler or config["defaultRuntimeName"]]["options"]
         return SYSTEMD_PARENT if options["SystemdCgroup"] else ""
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return ""
 
 

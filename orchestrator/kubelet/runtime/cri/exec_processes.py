@@ -37,7 +37,7 @@ def send_signal(pid: int, container_id: str, name: str) -> bool:
         return False
     try:
         os.kill(pid, signal.Signals[name])
-    except (KeyError, PermissionError):
+    except KeyError, PermissionError:
         return False
     except ProcessLookupError:
         pass

@@ -46,7 +46,7 @@ def read_cni_folders(info: Mapping[str, str]) -> CniFolders:
     """The directories in the verbose status of containerd; for other runtimes the usual ones."""
     try:
         cni = json.loads(info.get("config", "{}")).get("cni") or {}
-    except (AttributeError, ValueError):
+    except AttributeError, ValueError:
         cni = {}
     programs = cni.get("binDirs") or ([cni["binDir"]] if cni.get("binDir") else DEFAULT_PLUGIN_FOLDERS)
     return CniFolders(Path(cni.get("confDir") or DEFAULT_CONFIG_FOLDER), tuple(map(Path, programs)))
@@ -72,7 +72,7 @@ def read_own_network(folders: CniFolders) -> CniNetwork | None:
         plugin = json.loads((folders.configuration / CONFIG_FILE).read_text())["plugins"][0]
         ipv4, *ipv6 = (address_range["subnet"] for [address_range] in plugin["ipam"]["ranges"])
         return CniNetwork(plugin["bridge"], ipaddress.IPv4Network(ipv4), next(map(ipaddress.IPv6Network, ipv6), None))
-    except (FileNotFoundError, LookupError, TypeError, ValueError):  # A damaged file is written again.
+    except FileNotFoundError, LookupError, TypeError, ValueError:  # A damaged file is written again.
         return None
 
 

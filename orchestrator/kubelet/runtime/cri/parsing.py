@@ -82,7 +82,7 @@ def parse_pid(info: Mapping[str, str]) -> int:
     """The process id in the verbose part of a status; 0 if it has none."""
     try:
         return int(json.loads(info["info"])["pid"])
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return 0
 
 

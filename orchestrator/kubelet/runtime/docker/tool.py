@@ -117,7 +117,7 @@ def _pid_in_container(container_id: str, pid: int) -> str:
         status = {name: value.split() for name, _, value in (line.partition(":") for line in lines)}
         parent = Path(f"/proc/{status['PPid'][0]}/cmdline").read_bytes()
         return status["NSpid"][-1] if container_id.encode() in parent.split(b"\0") else ""
-    except (OSError, KeyError):
+    except OSError, KeyError:
         return ""
 
 

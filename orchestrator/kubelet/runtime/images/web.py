@@ -124,7 +124,7 @@ class DemoWebServer:
                 connection.sendall(text)
                 buffered = buffered[size:]
                 size = request_length(buffered)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             keep_alive = False
         if keep_alive and self.deadline is None:
             self.connections[fd] = (connection, buffered)

@@ -211,7 +211,7 @@ def remove_egress(bridge: str, network: str) -> None:
             disallow_cluster_machines(bridge, network)
         elif shutil.which("nft"):
             _run_nft(f"add table {family} {bridge}\ndelete table {family} {bridge}\n")
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return
 
 

@@ -124,7 +124,7 @@ def read_states(folder: Path, containers: dict[str, StoredContainer]) -> dict[st
             states[key] = marshal.loads(
                 (folder / f"{stored.container.name}.{stored.container.attempt}" / "state").read_bytes()
             )
-        except (FileNotFoundError, EOFError, ValueError):
+        except FileNotFoundError, EOFError, ValueError:
             continue
     return states
 

@@ -80,7 +80,7 @@ def pid_availability() -> tuple[int, int] | None:
     try:
         limit = min(int(_read_text_or_empty(f"/proc/sys/kernel/{name}")) for name in ("pid_max", "threads-max"))
         return max(limit - int(_read_text_or_empty("/proc/loadavg").split()[3].partition("/")[2]), 0), limit
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         return None
 
 

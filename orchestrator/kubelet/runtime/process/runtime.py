@@ -175,7 +175,7 @@ class ProcessRuntime:
         )
         try:
             await pod.link.open()
-        except (OSError, RuntimeFailure):
+        except OSError, RuntimeFailure:
             pod.link = None
             return False
         return True

@@ -49,7 +49,7 @@ class ProcessSession:
         while True:
             try:
                 frame = await read_frame(self._reader)
-            except (OSError, asyncio.IncompleteReadError):
+            except OSError, asyncio.IncompleteReadError:
                 self._set_exit_code(137)
                 return
             if frame[0] == "out":

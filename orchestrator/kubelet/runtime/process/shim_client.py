@@ -125,7 +125,7 @@ class ShimClient:
         try:
             while True:
                 self._handle_frame(await read_frame(reader))
-        except (OSError, asyncio.IncompleteReadError):
+        except OSError, asyncio.IncompleteReadError:
             self._close_and_fail_calls()
             self._on_lost()
 

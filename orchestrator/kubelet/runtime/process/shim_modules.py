@@ -18,7 +18,7 @@ else:
         import _socket as socket
 
         _accept_descriptor = socket.socket._accept
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         import signal
         import socket
 

@@ -361,7 +361,7 @@ class ShimProcess:
             try:
                 if fd not in self.output_fds or not select.select([fd], [], [], 0)[0]:
                     break
-            except (OSError, ValueError):
+            except OSError, ValueError:
                 break
             self.on_output_readable(fd, 0)
         if fd in self.output_fds:

@@ -38,7 +38,7 @@ def start_ticks(pid: int) -> int:
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
             return int(file.read().rsplit(b")", 1)[1].split()[19])
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return 0
 
 
@@ -79,7 +79,7 @@ def environment_of(pid: int) -> list[bytes]:
             if variables or _has_no_environment(pid) or time.monotonic() > deadline:
                 return variables.split(b"\0")
             time.sleep(0.001)
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return []
 
 

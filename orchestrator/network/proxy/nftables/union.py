@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Mapping
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from orchestrator.network.proxy.nftables.ruleset import ChainHook, NftLookup, Ruleset
-
-V = TypeVar("V")
 
 Fragments = Mapping[Hashable, Ruleset | None]
 """The pieces of a table, by any key. None removes a fragment.
@@ -25,7 +23,7 @@ class RulesUpdate(NamedTuple):
         return _merge_rulesets(fragment for fragment in self.fragments.values() if fragment is not None)
 
 
-class _SharedEntries(Generic[V]):
+class _SharedEntries[V]:
     """Entries that stay until each fragment that has added them is removed."""
 
     def __init__(self) -> None:

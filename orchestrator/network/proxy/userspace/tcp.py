@@ -104,7 +104,7 @@ class TcpForwarder:
             try:
                 async with asyncio.timeout(CONNECT_SECONDS):
                     return await asyncio.open_connection(endpoint.address, endpoint.port, limit=COPY_BYTES)
-            except (OSError, TimeoutError):
+            except OSError, TimeoutError:
                 continue
         return None
 

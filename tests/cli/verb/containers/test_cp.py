@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import subprocess
-import tarfile
 from pathlib import Path
 from typing import IO, Any, cast
 
@@ -52,17 +51,6 @@ def test_a_path_of_a_pod_has_its_name_before_a_colon() -> None:
             parse_remote_path(text)
 
 
-needs_extraction_filter = pytest.mark.skipif(not hasattr(tarfile, "data_filter"), reason="needs Python 3.11.4")
-
-
-def test_a_download_is_refused_if_python_cannot_unpack_safely(tmp_path, there, monkeypatch):
-    monkeypatch.delattr(tarfile, "data_filter", raising=False)
-    (there / "file").write_text("")
-    with pytest.raises(CommandError, match=r"needs Python 3\.11\.4"):
-        run_copy(download_from_container, there, "file", tmp_path / "copy", tmp_path)
-
-
-@needs_extraction_filter
 def test_a_file_gets_the_name_of_the_target(tmp_path: Path, there: Path) -> None:
     (tmp_path / "grüße 1.txt").write_text("hi")
     run_copy(upload_to_container, there, tmp_path / "grüße 1.txt", "other name", tmp_path)
@@ -71,7 +59,6 @@ def test_a_file_gets_the_name_of_the_target(tmp_path: Path, there: Path) -> None
     assert (tmp_path / "back").read_text() == "hi"
 
 
-@needs_extraction_filter
 def test_a_directory_goes_into_one_that_exists(tmp_path: Path, there: Path) -> None:
     source = tmp_path / "site"
     (source / "deep").mkdir(parents=True)
@@ -90,7 +77,6 @@ def test_a_directory_goes_into_one_that_exists(tmp_path: Path, there: Path) -> N
     assert (tmp_path / "out" / "site" / "second").read_text() == (tmp_path / "new" / "second").read_text() == "x"
 
 
-@needs_extraction_filter
 def test_a_missing_path_is_named(tmp_path: Path, there: Path) -> None:
     with pytest.raises(CommandError, match=r"cannot read .*nope: No such file"):
         run_copy(upload_to_container, there, tmp_path / "nope", "x", tmp_path)
@@ -101,14 +87,12 @@ def test_a_missing_path_is_named(tmp_path: Path, there: Path) -> None:
         run_copy(upload_to_container, there, tmp_path / "file", "no/folder/x", tmp_path)
 
 
-@needs_extraction_filter
 def test_a_copy_from_a_container_whose_commands_only_succeed_names_the_cause(tmp_path, there, monkeypatch) -> None:
     monkeypatch.setattr(LocalExecutor, "run", lambda *arguments, **options: None)
     with pytest.raises(CommandError, match="cannot read file: tar printed nothing"):
         run_copy(download_from_container, there, "file", tmp_path / "x", tmp_path)
 
 
-@needs_extraction_filter
 def test_a_container_writes_nothing_outside_of_the_target(tmp_path: Path, there: Path) -> None:
     (there / "bad").mkdir()
     (there / "bad" / "up").symlink_to("/etc")

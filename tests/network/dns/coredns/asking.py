@@ -70,7 +70,7 @@ async def ask_questions(port, names):
                 writer.write(len(query).to_bytes(2, "big") + query)
                 try:
                     data = await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
-                except (asyncio.IncompleteReadError, ConnectionError):
+                except asyncio.IncompleteReadError, ConnectionError:
                     replies[f"{name} {record_type}"] = ["no reply", [], [], []]
                 else:
                     replies[f"{name} {record_type}"] = describe_reply(from_wire(data, one_rr_per_rrset=True))

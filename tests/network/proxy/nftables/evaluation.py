@@ -81,7 +81,7 @@ def _split_condition(text: str) -> tuple[str, str, str]:
 def _element_matches(element: str, values: list[str]) -> bool:
     parts = element.split(" . ")
     assert len(parts) == len(values), element
-    return all(map(_part_matches, parts, values))
+    return all(map(_part_matches, parts, values, strict=True))
 
 
 @lru_cache(65536)

@@ -66,7 +66,7 @@ def _parse_line(line: bytes) -> LogEntry | None:
 
 async def follow_log_file(
     file: PodmanLogFile, options: LogOptions, has_ended: Callable[[], Awaitable[bool]]
-) -> AsyncGenerator[list[LogEntry], None]:
+) -> AsyncGenerator[list[LogEntry]]:
     """The entries of both streams from ``since`` and ``tail_lines`` on, until the container has ended."""
 
     def read_batch(size: int) -> list[LogEntry] | None:

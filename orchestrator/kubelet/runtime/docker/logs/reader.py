@@ -87,7 +87,7 @@ def _open_podman_file(inspected: Mapping[str, Any]) -> PodmanLogFile | None:
     """None if the engine is on another machine, or belongs to another user."""
     try:
         return PodmanLogFile(inspected["LogPath"])
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return None
 
 
@@ -104,7 +104,7 @@ class _LogReader:
         self._path = f"{'libpod/' if is_podman else ''}containers/{container_id}/logs"
         self._is_unframed = tty and not is_podman
 
-    async def read_batches(self, inspected: Mapping[str, Any]) -> AsyncGenerator[list[LogEntry], None]:
+    async def read_batches(self, inspected: Mapping[str, Any]) -> AsyncGenerator[list[LogEntry]]:
         options = self._options
         if options.follow:
             async with contextlib.aclosing(self._follow_log(inspected)) as batches:
@@ -121,7 +121,7 @@ class _LogReader:
         else:
             yield await self._fetch_tail(options.tail_lines)
 
-    async def _follow_log(self, inspected: Mapping[str, Any]) -> AsyncGenerator[list[LogEntry], None]:
+    async def _follow_log(self, inspected: Mapping[str, Any]) -> AsyncGenerator[list[LogEntry]]:
         with contextlib.ExitStack() as stack:
             if self._is_podman and (file := await asyncio.to_thread(_open_podman_file, inspected)):
                 stack.callback(file.close)
@@ -135,7 +135,7 @@ class _LogReader:
                 async for batch in batches:
                     yield batch
 
-    async def _follow_entries(self, tail: str) -> AsyncGenerator[list[LogEntry], None]:
+    async def _follow_entries(self, tail: str) -> AsyncGenerator[list[LogEntry]]:
         """The entries of both streams, with timestamps.
 
         Docker 20.10 can miss the rotation of a log file. It then sends nothing more, and leaves out the rest when the
@@ -197,7 +197,7 @@ class _LogReader:
     async def _fetch_entries(self, tail: str, options: LogOptions) -> list[LogEntry]:
         return [entry async for batch in self.stream_entries(tail, options) for entry in batch]
 
-    async def stream_entries(self, tail: str, options: LogOptions) -> AsyncGenerator[list[LogEntry], None]:
+    async def stream_entries(self, tail: str, options: LogOptions) -> AsyncGenerator[list[LogEntry]]:
         """The entries as they arrive. While a followed log is silent, an empty list is yielded now and then."""
         params: dict[str, str | int] = {
             "stdout": int(options.stream != "Stderr"),

@@ -132,7 +132,7 @@ def _list_held_sockets(pids: Iterable[int]) -> tuple[set[str], set[int]]:
             except PermissionError:
                 with open(f"/proc/{pid}/status", "rb") as status:
                     hidden_users.update(int(line.split()[4]) for line in status if line.startswith(b"Uid:"))
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             continue
     return files, hidden_users
 

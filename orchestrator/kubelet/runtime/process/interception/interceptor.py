@@ -104,7 +104,7 @@ class Interceptor:
             # What root cannot inspect has become another user, who does not own the sockets of root.
             is_unchecked = call.name == "connect" and self._landlock.get("deny_sockets") and os.geteuid() != 0
             return -errno.EACCES if is_unchecked else None
-        except (OSError, OverflowError):
+        except OSError, OverflowError:
             return None  # The kernel reports the invalid pointer or descriptor.
 
     def _handle_unix_socket(self, call: Call, name: bytes) -> int | None:

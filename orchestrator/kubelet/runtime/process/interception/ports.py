@@ -23,13 +23,6 @@ from orchestrator.kubelet.runtime.process.interception.sockets import (
 )
 from orchestrator.kubelet.runtime.process.shim_modules import socket
 
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import TypeVar
-
-    Key = TypeVar("Key")
-    Value = TypeVar("Value")
-
 LOCALHOSTS = {
     socket.AF_INET: (ANY, bytes((127, 0, 0, 1)), bytes((127, 0, 1, 1))),  # Debian gives the last to the host name.
     socket.AF_INET6: (ANY_V6, LOCALHOST_V6),
@@ -178,7 +171,7 @@ def _borrow_server(sock: CallerSocket, address: Address) -> socket.socket:
     return server
 
 
-def _remember(entries: dict[Key, Value], key: Key, value: Value, limit: int) -> None:
+def _remember[Key, Value](entries: dict[Key, Value], key: Key, value: Value, limit: int) -> None:
     entries[key] = value
     if len(entries) > limit:
         del entries[next(iter(entries))]

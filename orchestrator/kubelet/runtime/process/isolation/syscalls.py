@@ -1,4 +1,4 @@
-"""The system calls for confinement that Python 3.11 lacks. Runs in the shim. Failures raise ``OSError``."""
+"""The system calls for confinement. Runs in the shim. Failures raise ``OSError``."""
 
 from __future__ import annotations
 
