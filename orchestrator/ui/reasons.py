@@ -20,7 +20,6 @@ from orchestrator.diagnostics.history.chain import ChainStep, find_cause_subject
 from orchestrator.diagnostics.search import (
     Connect,
     ReadQuery,
-    Result,
     Search,
     Subject,
     get_object,
@@ -130,7 +129,7 @@ async def build_chain_response(
     return {"steps": [_encode_step(step) for step in steps], "placement": placement}
 
 
-async def perform_search(
+async def perform_search[Result](
     api: Ref[ServerRequest],
     identity: Identity,
     search: Search[Result],
@@ -155,7 +154,7 @@ async def perform_search(
     return result
 
 
-def _advance_search(search: Search[Result], read_result: object) -> ReadQuery | StopIteration:
+def _advance_search(search: Search[object], read_result: object) -> ReadQuery | StopIteration:
     """The next read of a search, or its end. The end is returned, because a future cannot raise ``StopIteration``."""
     try:
         return search.send(read_result)

@@ -20,7 +20,6 @@ from orchestrator.diagnostics.search import (
     ReadAll,
     ReadObjects,
     ReadQuery,
-    Result,
     Search,
     ViewedItems,
 )
@@ -85,7 +84,7 @@ class Snapshot:
         (self.forbidden if items is FORBIDDEN else self.unread).append(kind)
         return None
 
-    def run(self, search: Search[Result]) -> Search[Result]:
+    def run[Result](self, search: Search[Result]) -> Search[Result]:
         """Run ``search``, and pass on only the reads that the snapshot cannot answer."""
         response = None
         while True:
