@@ -45,7 +45,7 @@ def _merge_value(sides: Sequence[Any], path: str, conflicts: list[str]) -> Any:
         return theirs
     if their_text in (base_text, our_text):
         return ours
-    maps = [{} if side is _ABSENT else side for side in sides]
+    maps: list[Any] = [{} if side is _ABSENT else side for side in sides]
     if all(isinstance(side, dict) for side in maps) and _ABSENT not in (ours, theirs):
         return _merge_maps(maps, path, ".{}", conflicts)
     if all(isinstance(side, list) for side in sides):

@@ -74,7 +74,7 @@ DEFAULT_UTILIZATION = 80
 
 def autoscaler_to_v2(hpa: Object) -> Object:
     """Converts an ``autoscaling/v1`` autoscaler to v2. Fields that v1 lacks come from annotations, as upstream."""
-    converted = hpa | {"apiVersion": "autoscaling/v2", "spec": dict(hpa.get("spec") or {})}
+    converted: Object = hpa | {"apiVersion": "autoscaling/v2", "spec": dict(hpa.get("spec") or {})}
     metadata = converted["metadata"] = dict(hpa["metadata"])
     annotations = dict(metadata.get("annotations") or {})
     metrics = _parse_json_or_default(annotations.pop(METRICS, "[]"), [])
@@ -105,7 +105,7 @@ def autoscaler_to_v2(hpa: Object) -> Object:
 
 
 def autoscaler_from_v2(hpa: Object) -> Object:
-    converted = hpa | {"apiVersion": "autoscaling/v1", "spec": dict(hpa.get("spec") or {})}
+    converted: Object = hpa | {"apiVersion": "autoscaling/v1", "spec": dict(hpa.get("spec") or {})}
     metadata = converted["metadata"] = dict(hpa["metadata"])
     annotations = dict(metadata.get("annotations") or {})
     percent, rest = _split_cpu_utilization(converted["spec"].pop("metrics", None) or [], "target")

@@ -62,7 +62,8 @@ class ClusterProxy(ClusterMembers):
 
     def changes(self, within: float = 600.0) -> builtins.list[str]:
         """What became of the pods of each workload. Only for a copy that ``fork`` has made."""
-        return self.call(self._target.changes(within))
+        changes: builtins.list[str] = self.call(self._target.changes(within))
+        return changes
 
 
 class BlockingCluster(ClusterProxy):

@@ -89,4 +89,5 @@ class NodeResults:
         if stale := columns[table.versions[columns] != self.versions[columns]].tolist():
             for column, result in zip(stale, compute(stale), strict=True):
                 table.results[column], table.versions[column] = result, self.versions[column]
-        return table.results[columns]
+        results: NDArray[Any] = table.results[columns]
+        return results

@@ -64,7 +64,7 @@ class Program:
         # The compiled code stops at MAX_COST. A head start makes it stop where the budget of the event loop ends.
         budget = get_work_budget()
         head_start = 0 if budget is None else max(0, MAX_COST - int(budget.remaining / COST_MICROSECONDS))
-        frame = [head_start + self._cost, *values, *self._macro_slots]
+        frame: list[Any] = [head_start + self._cost, *values, *self._macro_slots]
         reset_step_count()
         try:
             result = self._run(frame)

@@ -22,7 +22,7 @@ class KubernetesDumper(yaml.CSafeDumper):
 
     def resolve(self, kind: Any, value: Any, implicit: Any) -> Any:
         # The emitter quotes a string whose plain form would resolve to another tag.
-        tag = super().resolve(kind, value, implicit)  # type: ignore[no-untyped-call]
+        tag = super().resolve(kind, value, implicit)
         if kind is yaml.ScalarNode and implicit[0] and tag == self.DEFAULT_SCALAR_TAG and not is_read_as_string(value):
             return "tag:yaml.org,2002:float"
         return tag

@@ -1,5 +1,8 @@
 """The functions of every template: Go's own, and those of Sprig that need neither a clock nor random numbers."""
 
+# mypy 2.5 cannot infer the type of a lambda whose context is ``Callable[..., Any]``.
+# mypy: disable-error-code="misc"
+
 from __future__ import annotations
 
 import base64

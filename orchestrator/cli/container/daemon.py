@@ -88,7 +88,7 @@ class DaemonContainer:
             return None
         names = {field.name for field in fields(DaemonRecord)}  # The daemon may be newer than this command.
         values = {name: value for name, value in stored.items() if name in names}
-        return DaemonRecord(**values | {"url": self.record.ports.api_url})
+        return DaemonRecord(**dict(values, url=self.record.ports.api_url))
 
     def copy_kubeconfig(self) -> None:
         """Update the kubeconfigs on this machine with the current credentials and the published address."""

@@ -11,7 +11,7 @@ import struct
 from bisect import bisect
 from functools import lru_cache
 from itertools import accumulate
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import dns.exception
 import dns.flags
@@ -91,7 +91,9 @@ def _read_query(parser: dns.wire.Parser) -> Query | None:
     query_id, flags, question_count, *record_counts = parser.get_struct(HEADER.format)
     if flags & dns.flags.QR or not question_count or question_count + sum(record_counts) > MAX_QUERY_RECORDS:
         return None
-    questions = [(parser.get_name(decompress=True), *parser.get_struct(QUESTION_FIELDS)) for _ in range(question_count)]
+    questions: list[tuple[Any, ...]] = [
+        (parser.get_name(decompress=True), *parser.get_struct(QUESTION_FIELDS)) for _ in range(question_count)
+    ]
     max_reply_bytes = MAX_UDP_BYTES
     for _ in range(sum(record_counts)):
         parser.get_name(decompress=True)

@@ -51,4 +51,5 @@ def _compute_standard_deviation(utilization: Floats, has_resource: NDArray[np.bo
     divisor = np.maximum(count, 1)
     mean = (utilization * has_resource).sum(axis=0) / divisor
     squares = np.where(has_resource, (utilization - mean) ** 2, 0.0).sum(axis=0)
-    return np.where(count > 1, np.sqrt(squares / divisor), 0.0)
+    deviations: Floats = np.where(count > 1, np.sqrt(squares / divisor), 0.0)
+    return deviations

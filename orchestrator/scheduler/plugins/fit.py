@@ -99,9 +99,8 @@ class FitScore(Score):
             total += points * counted_weight
             weights += counted_weight
         divisor = np.maximum(weights, 1)
-        if ratio:
-            return np.floor(total / divisor + 0.5).astype(np.int64)
-        return total // divisor
+        scores: Ints = np.floor(total / divisor + 0.5).astype(np.int64) if ratio else total // divisor
+        return scores
 
     def _score_utilization(self, requested: Ints, capacity: Ints) -> Ints:
         match self.scoring.strategy:

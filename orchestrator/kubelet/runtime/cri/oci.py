@@ -110,7 +110,7 @@ def _read_layer(tar: tarfile.TarFile, name: str) -> Blob:
     with _open_member(tar, name) as file:
         start = file.read(4)
         file.seek(0)
-        digest = hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
+        digest = hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[call-overload]
         suffix = next((suffix for magic, suffix in COMPRESSIONS.items() if start.startswith(magic)), "")
         return Blob(f"{LAYER_TYPE}{suffix}", f"sha256:{digest}", file.tell(), partial(_open_member, tar, name))
 

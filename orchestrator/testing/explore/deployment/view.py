@@ -17,7 +17,12 @@ from orchestrator.testing.explore.errors import ExploreError
 def list_used_paths(command: Iterable[str], folder: Path) -> list[str]:
     """``folder``, and the existing paths that the command and the environment name, except the shared /tmp."""
     texts = (*command, *os.environ.values())
-    names = (folder, sys.prefix, *texts, *(match for text in texts for match in ABSOLUTE_PATH.findall(text)))
+    names: tuple[str | Path, ...] = (
+        folder,
+        sys.prefix,
+        *texts,
+        *(match for text in texts for match in ABSOLUTE_PATH.findall(text)),
+    )
     paths = {os.path.realpath(folder / name) for name in names if os.path.exists(folder / name)}
     return sorted(paths - {"/tmp"} | {os.path.realpath(folder)})
 
