@@ -144,8 +144,8 @@ def _read_soft_eviction(values: Section, path: str) -> SoftEviction:
 
 def _read_image_policy(values: Section, path: str) -> ImagePolicy:
     defaults = DEFAULT_SETTINGS.images
-    high = values.get("imageGCHighThresholdPercent", defaults.high_percent)
-    low: int = values.get("imageGCLowThresholdPercent", min(defaults.low_percent, high))
+    high: int = values.get("imageGCHighThresholdPercent", defaults.high_percent)
+    low = values.get("imageGCLowThresholdPercent", min(defaults.low_percent, high))
     min_age, max_age = values.get("imageMinimumGCAge", defaults.min_age_seconds), values.get("imageMaximumGCAge", 0.0)
     if low > high:
         raise ConfigError(f"{path}.imageGCLowThresholdPercent", f"expected at most the high one, {high}, found {low}")

@@ -20,10 +20,12 @@ class NamedServerContext(ssl.SSLContext):
     server_name = ""
 
     def wrap_socket(self, *args: Any, **options: Any) -> ssl.SSLSocket:
-        return super().wrap_socket(*args, **dict(options, server_hostname=self.server_name))
+        options["server_hostname"] = self.server_name
+        return super().wrap_socket(*args, **options)
 
     def wrap_bio(self, *args: Any, **options: Any) -> ssl.SSLObject:
-        return super().wrap_bio(*args, **dict(options, server_hostname=self.server_name))
+        options["server_hostname"] = self.server_name
+        return super().wrap_bio(*args, **options)
 
 
 def create_client_context(

@@ -28,7 +28,7 @@ def add_data_dir_arguments(
             nargs="?",
             type=parse_name,
             help="the name of the cluster (default: default)",
-            **dict(selection, default=None),
+            **dict[str, Any](selection, default=None),
         )
     parser.add_argument("--cluster", type=parse_name, help=CLUSTER_HELP, **selection)
     help_text = "data directory of the cluster (default ~/.podium)"

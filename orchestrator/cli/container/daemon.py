@@ -88,7 +88,8 @@ class DaemonContainer:
             return None
         names = {field.name for field in fields(DaemonRecord)}  # The daemon may be newer than this command.
         values = {name: value for name, value in stored.items() if name in names}
-        return DaemonRecord(**dict(values, url=self.record.ports.api_url))
+        values["url"] = self.record.ports.api_url
+        return DaemonRecord(**values)
 
     def copy_kubeconfig(self) -> None:
         """Update the kubeconfigs on this machine with the current credentials and the published address."""

@@ -100,7 +100,8 @@ class Behaviour(msgspec.Struct, frozen=True):
             raise ValueError(problem)
 
 
-_DEFAULT_VALUES = dict({field.name: field.default for field in msgspec.structs.fields(Behaviour)}, http={})
+_DEFAULT_VALUES = {field.name: field.default for field in msgspec.structs.fields(Behaviour)}
+_DEFAULT_VALUES["http"] = {}
 
 
 def list_named_fields(behaviour: Behaviour) -> set[str]:
