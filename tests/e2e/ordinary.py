@@ -18,7 +18,7 @@ from tests.e2e.daemon import Daemon, run_command
 
 UID = 54321
 ROOT = Path(__file__).parents[2]
-PYTHONS = (sys.executable, f"/usr/bin/python{sysconfig.get_python_version()}")
+PYTHONS = (sys.executable, os.path.realpath(sys.executable), f"/usr/bin/python{sysconfig.get_python_version()}")
 """The one of the tests may be in a directory that only root enters."""
 
 
