@@ -183,7 +183,7 @@ docs: $(DEV) ## build the documentation site into .cache/docs/site
 docs-serve: $(DEV)
 	@$(BIN)/python -m tools.docs serve
 
-ui: ## build the web page into orchestrator/ui/site; needs Node.js
+ui: ## build the web page into orchestrator/ui/site; needs Node.js 26
 	@cd orchestrator/ui/web && npm ci --silent && npm run --silent build
 
 lock: $(DEV) ## lock the dependencies of pyproject.toml; ARGS=--upgrade chooses their newest versions
