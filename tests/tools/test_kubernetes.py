@@ -59,8 +59,7 @@ def test_each_release_has_its_folder():
 @pytest.mark.nightly
 @pytest.mark.e2e
 @pytest.mark.parametrize("minor", RELEASES)
-def test_the_generators_reproduce_the_files(minor, monkeypatch):
-    monkeypatch.setenv("GOTOOLCHAIN", "go1.27.3")  # An older Go refuses to download the newest release.
+def test_the_generators_reproduce_the_files(minor):
     source = Source(RELEASES[minor])
     try:
         assert source.type_packages
