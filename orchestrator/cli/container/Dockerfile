@@ -1,6 +1,9 @@
 # The part that Podium's images share. image.py assembles the context, and appends the steps of one image.
-ARG BASE_IMAGE=debian:bookworm-slim
+ARG BASE_IMAGE=python:3.14-slim-bookworm
 FROM ${BASE_IMAGE}
+
+RUN python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 14))' 2>/dev/null \
+    || { echo "The base image needs Python 3.14 or newer as python3, with venv. Derive it from python:3.14-slim-bookworm."; exit 1; }
 
 ARG PACKAGES
 RUN apt-get update \

@@ -23,12 +23,9 @@ REPOSITORY = "podium"
 FOLDER = Path(__file__).parent
 PACKAGES = ("actors", "orchestrator", "podium", "pytest_podium")
 EXCLUDED_FOLDERS = ("__pycache__", "node_modules")
-DEFAULT_BASE_IMAGE = "debian:bookworm-slim"
+DEFAULT_BASE_IMAGE = "python:3.14-slim-bookworm"
 LOCK = FOLDER / "requirements.lock"
-COMMON_PACKAGES = (
-    *("ca-certificates", "curl", "iproute2", "iptables", "mount", "nftables"),
-    *("python3", "python3-venv", "tini"),
-)
+COMMON_PACKAGES = ("ca-certificates", "curl", "iproute2", "iptables", "mount", "nftables", "tini")
 FAILURE_LINES = 15
 """How much of the output of a failed build is shown."""
 
@@ -123,7 +120,7 @@ def is_built_image(name: str) -> bool:
 def main() -> int:
     """The command line of ``make image``."""
     parser = argparse.ArgumentParser(prog=f"python -m {__spec__.name}", description="Build the image of Podium.")
-    parser.add_argument("--base", default="", help=f"a Debian image to build on (default {DEFAULT_BASE_IMAGE})")
+    parser.add_argument("--base", default="", help=f"a Debian image with Python (default {DEFAULT_BASE_IMAGE})")
     parser.add_argument("--tag", default=f"{REPOSITORY}:{__version__}", help="the image's name (default %(default)s)")
     options = parser.parse_args()
     os.environ.pop("PODIUM_IMAGE", None)

@@ -15,4 +15,6 @@ RUN rm -rf /etc/service /etc/machine-id \
     && /opt/podium/venv/bin/python -m orchestrator.cli.kind.node.preloaded_images \
     && echo "$KUBERNETES_VERSION" > /kind/version
 
+# The script /usr/local/sbin/containerd must hide the program in /usr/local/bin, which Python's image searches first.
+ENV PATH=/usr/local/sbin:$PATH
 ENTRYPOINT ["tini", "--", "/usr/local/bin/entrypoint"]
