@@ -20,13 +20,19 @@ from pathlib import Path
 
 from packaging.requirements import Requirement
 
-from orchestrator.cli.container.image import DAEMON, Recipe
+from orchestrator.cli.container.image import DAEMON, DEFAULT_BASE_IMAGE, Recipe
 from tests.e2e.binaries import skip_unavailable
 from tests.support.polling import block_until
 
 ROOT = Path(__file__).parents[2]
 CACHE = ROOT / ".cache" / "separate-engine"
-BASE_IMAGE = "podium.test/debian:bookworm"
+BASE_IMAGE = "podium.test/python:bookworm"
+BASE_SETTINGS = (
+    "--change=ENV PATH=/usr/local/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+    '--change=CMD ["python3"]',
+)
+"""The options with which ``docker import`` gives a base image the settings of Python's official image."""
+PYTHON_VERSION = DEFAULT_BASE_IMAGE.removeprefix("python:").partition("-")[0]
 ENGINE_ADDRESS, CLIENT_ADDRESS = "192.168.77.1", "192.168.77.2"
 ENGINE_URL = f"tcp://{ENGINE_ADDRESS}:2375"
 CGROUP = "podium-separate-engine"
@@ -46,21 +52,30 @@ def list_locked_requirements(lock: Path, python_version: str) -> list[str]:
 
 
 def build_base_archive(recipe: Recipe = DAEMON, programs: Sequence[Path] = ()) -> Path:
-    """A Debian file system with the packages and the wheels that the Dockerfile installs. It is built only once."""
+    """Debian with Python, and with the packages and the wheels that the Dockerfile installs. It is built only once.
+
+    Python comes from conda-forge, because the Python of the tests may need a newer C library than Debian 12 has.
+    It stays out of ``/usr/local/lib``, where its libraries would replace Debian's.
+    """
     packages = ",".join(recipe.packages)
-    requirements = [line for lock in recipe.locks for line in list_locked_requirements(lock, "3.11")]
-    archive = CACHE / f"base-{hashlib.sha256(' '.join([packages, *requirements]).encode()).hexdigest()[:12]}.tar"
+    requirements = [line for lock in recipe.locks for line in list_locked_requirements(lock, PYTHON_VERSION)]
+    contents = " ".join([PYTHON_VERSION, packages, *requirements])
+    archive = CACHE / f"base-{hashlib.sha256(contents.encode()).hexdigest()[:12]}.tar"
     if archive.exists():
         return archive
-    if shutil.which("mmdebstrap") is None:
-        skip_unavailable("no mmdebstrap (Debian: mmdebstrap)")
+    if not all(map(shutil.which, ("mmdebstrap", "micromamba"))):
+        skip_unavailable("no mmdebstrap (Debian: mmdebstrap), or no micromamba")
     CACHE.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=CACHE) as folder:
-        download = ["download", "--quiet", "--no-deps", "--only-binary=:all:", "--python-version=3.11"]
+        download = ["download", "--quiet", "--no-deps", "--only-binary=:all:", f"--python-version={PYTHON_VERSION}"]
         download += requirements
         subprocess.run([sys.executable, "-m", "pip", *download, "--dest", f"{folder}/wheels"], check=True)
         Path(folder, "pip.conf").write_text("[global]\nno-index = true\nfind-links = /opt/wheels\n")
-        hooks = ["copy-in wheels /opt", "copy-in pip.conf /etc", 'rm "$1/etc/apt/sources.list"']
+        create = ["create", "--quiet", "--yes", "--no-pyc", "--override-channels", "--channel=conda-forge"]
+        create += [f"--prefix={folder}/python", "--relocate-prefix=/opt/python", f"python={PYTHON_VERSION}"]
+        subprocess.run(["micromamba", *create], check=True)
+        hooks = ["copy-in python wheels /opt", "copy-in pip.conf /etc", 'rm "$1/etc/apt/sources.list"']
+        hooks += ['ln -s /opt/python/bin/python3 "$1/usr/local/bin"']
         hooks += [f"copy-in {program} /usr/local/bin" for program in programs]
         options = ["--variant=apt", f"--include={packages}", *(f"--customize-hook={hook}" for hook in hooks)]
         options += ["--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/doc/*"]
@@ -126,7 +141,7 @@ def start_separate_engine() -> Iterator[SeparateEngine]:
         engine.start()
         engine.remove_containers_and_volumes()
         if not engine.docker("images", "--quiet", f"podium.test/{archive.stem}"):
-            engine.docker("import", str(archive), f"podium.test/{archive.stem}")
+            engine.docker("import", *BASE_SETTINGS, str(archive), f"podium.test/{archive.stem}")
         engine.docker("tag", f"podium.test/{archive.stem}", BASE_IMAGE)
         yield engine
 

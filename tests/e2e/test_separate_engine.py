@@ -11,6 +11,7 @@ import sys
 import pytest
 import yaml
 
+from orchestrator.cli.container.image import DEFAULT_BASE_IMAGE
 from orchestrator.version import __version__
 from tests.e2e.daemon import CommandFailed, run_command
 from tests.e2e.separate_engine import BASE_IMAGE, ENGINE_ADDRESS, ENGINE_URL, ROOT, start_separate_engine
@@ -198,6 +199,24 @@ def test_the_image_runs_with_the_settings_of_the_compose_example(user):
     finally:
         user.engine.remove_containers_and_volumes()
         user.engine.docker("network", "rm", "compose")
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        "rm /usr/local/bin/python3",
+        "cd $(python3 -c 'import os; print(os.path.dirname(os.__file__))') && "
+        "echo 'import sys; sys.version_info = (3, 13)' > sitecustomize.py",
+    ],
+    ids=["missing", "old"],
+)
+def test_a_base_without_a_current_python_is_refused_with_the_remedy(user, change):
+    (user.home / "Dockerfile").write_text(f"FROM {BASE_IMAGE}\nRUN {change}\n")
+    user.engine.docker("build", "--force-rm", "--tag=podium.test/unfit", str(user.home))
+    user.environment["PODIUM_BASE_IMAGE"] = "podium.test/unfit"
+    with pytest.raises(CommandFailed, match=f"has failed: .*needs Python 3.14 .* from {DEFAULT_BASE_IMAGE}"):
+        user.podium("up --detach")
+    assert_nothing_is_left(user)
 
 
 def test_podium_test_runs_its_cluster_in_a_container_and_leaves_nothing(user):

@@ -9,6 +9,7 @@ import pytest
 
 from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.ordinary import ordinary_user
+from tests.e2e.separate_engine import BASE_SETTINGS
 from tests.engines.kind_tools import PRELUDE, TOOLS, prepare_kind_tools
 from tests.support.polling import block_until
 
@@ -63,7 +64,7 @@ ready pods --all
 def shell():
     """Runs a script as a member of the group docker, who has built the image, and returns the words of its output."""
     require_docker()
-    subprocess.run(["docker", "import", prepare_kind_tools(), "podium.test/base"], check=True)
+    subprocess.run(["docker", "import", *BASE_SETTINGS, prepare_kind_tools(), "podium.test/base"], check=True)
     with ordinary_user(docker=True) as user:
         variables = {"PATH": f"{TOOLS}:{os.environ['PATH']}", "PYTHON": user.python, "HOME": str(user.home)}
         environment = user.environment | variables | {"KUBECONFIG": f"{user.home}/kubeconfig"}
