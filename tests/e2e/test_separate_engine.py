@@ -216,7 +216,7 @@ def test_a_base_without_a_current_python_is_refused_with_the_remedy(user, change
     user.environment["PODIUM_BASE_IMAGE"] = "podium.test/unfit"
     with pytest.raises(CommandFailed, match=f"has failed: .*needs Python 3.14 .* from {DEFAULT_BASE_IMAGE}"):
         user.podium("up --detach")
-    assert_nothing_is_left(user)
+    assert user.list_clusters() == {}
 
 
 def test_podium_test_runs_its_cluster_in_a_container_and_leaves_nothing(user):
