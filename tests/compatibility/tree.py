@@ -20,6 +20,7 @@ RELEASED_PATHS = ("README.md", "docs", "examples", "tests/docs/pages.py", *MANUA
 """The other helpers of the tests are the current ones, because they use internal names."""
 EXAMPLE_OPTIONS = (
     *("-p", "tests.support.timeouts", "-p", "no:hypothesispytest"),
+    *("-W", "ignore:'asyncio.iscoroutinefunction' is deprecated:DeprecationWarning:kr8s._vendored.asyncache"),
     *("-W", "ignore::ResourceWarning", "-W", "ignore::pytest.PytestUnraisableExceptionWarning"),
 )
 
