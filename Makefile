@@ -216,7 +216,6 @@ help: ## list these targets; the Makefile also has those for outside suites, Kub
 HAS_DEFAULT_PYTHON = $(filter file,$(origin PYTHON))
 
 $(VENV)/bin/python:
-	@$(if $(HAS_DEFAULT_PYTHON),:,$(PYTHON) -c 'import sys; sys.exit(None if sys.version_info >= (3, 14) else "Podium needs Python 3.14 or newer: try make PYTHON=python3.14")')
 	@$(if $(HAS_DEFAULT_PYTHON),python=$$($(PYTHON) tools/choose_python.py) || exit 1;) \
 	$(if $(HAS_DEFAULT_PYTHON),$$python,$(PYTHON)) -m venv $(VENV) || { echo "no venv module: on Debian and Ubuntu, apt-get install python3.14-venv"; exit 1; }
 
@@ -228,6 +227,7 @@ install-packages = $(if $(UV),"$(UV)" pip install --quiet --python $(BIN)/python
 
 # Only a new environment is compiled, because uv would compile every installed package.
 $(RUNTIME): requirements.lock pyproject.toml orchestrator/version.py | $(VENV)/bin/python
+	@$(BIN)/python -c 'import sys; sys.version_info >= (3, 14) or sys.exit("Podium needs Python 3.14 or newer, but $(VENV) has %s. Run `make clean` first." % sys.version.split()[0])'
 	@$(call install-packages,-r requirements.lock,$(if $(wildcard $@),,--compile-bytecode))
 	@$(call install-packages,--no-deps --editable .)
 	@$(BIN)/python -m compileall -q actors orchestrator
