@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.kubelet.runtime.images.host_files import list_shared_libraries
 from tests.cli.backup.left_out import list_unknown_entries
 from tests.e2e.binaries import needs_program, skip_unavailable
 from tests.e2e.daemon import CommandFailed
@@ -40,8 +41,7 @@ def build_postgres_archive():
     folder, buffer = servers[-1].parent, BytesIO()
     programs = [folder / name for name in ("postgres", "initdb", "psql")]
     modules = [folder.parent / "lib" / name for name in ("plpgsql.so", "dict_snowball.so")]
-    words = subprocess.run(["ldd", *programs], capture_output=True, text=True, check=True).stdout.split()
-    libraries = {word for word in words if word.startswith("/") and not word.endswith(":")}
+    libraries = list_shared_libraries(map(str, programs))
     with tarfile.open(fileobj=buffer, mode="w", dereference=True) as archive:
         for path in (*programs, *modules, *libraries, f"/usr/share/postgresql/{folder.parent.name}"):
             archive.add(path)

@@ -2,7 +2,6 @@
 
 import io
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -15,6 +14,7 @@ import pytest
 
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
+from orchestrator.kubelet.runtime.images.host_files import list_shared_libraries
 from podium import Cluster
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.images import IMAGE, build_busybox_archive, require_docker
@@ -51,7 +51,7 @@ def import_postgres_image():
         skip_unavailable("no PostgreSQL (Debian: postgresql)")
     programs = [home / "bin" / name for name in ("initdb", "postgres", "psql", "pg_isready")]
     programs += [home / "lib" / name for name in ("plpgsql.so", "dict_snowball.so")]
-    files = set(re.findall(r"/[^\s:]+", subprocess.check_output(["ldd", *programs], text=True)))
+    files = [*programs, *list_shared_libraries(map(str, programs))]
     archive = io.BytesIO(build_busybox_archive())
     with tarfile.open(fileobj=archive, mode="a", dereference=True) as tar:
         for path in (*files, f"/usr/share/postgresql/{home.name}", "/usr/share/zoneinfo/UTC"):

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import io
-import re
 import subprocess
 import tarfile
 from pathlib import Path
 
+from orchestrator.kubelet.runtime.images.host_files import list_shared_libraries
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.images import BUSYBOX
 
@@ -67,5 +67,4 @@ def _build_archive(programs: Path) -> bytes:
 def _find_libraries(folder: Path) -> list[Path]:
     """The shared libraries that its programs and extensions load, and the loader."""
     files = [str(path) for path in (*folder.glob("bin/*"), *folder.glob("lib/*.so")) if JIT not in path.name]
-    ldd_output = subprocess.run(["ldd", *files], capture_output=True, text=True).stdout
-    return sorted({Path(path) for path in re.findall(r"(?:=> |^\t)(/\S+) \(", ldd_output, re.MULTILINE)})
+    return [Path(path) for path in list_shared_libraries(files)]
