@@ -197,7 +197,7 @@ async def test_requests_fail_while_a_proxy_cannot_reach_etcd() -> None:
 
 
 @pytest.mark.real_loop
-async def test_a_store_whose_first_lease_grant_fails_takes_writes_that_may_be_retried() -> None:
+async def test_a_store_whose_first_lease_grant_fails_takes_writes_that_may_be_retried(monkeypatch) -> None:
     class FailingFirstGrant(EtcdClient):
         failed = False
 
@@ -208,11 +208,11 @@ async def test_a_store_whose_first_lease_grant_fails_takes_writes_that_may_be_re
             return await super().call(method, body, **options)
 
     async with store_over_gateway() as made:
-        url = made.url
-        store = EtcdStore([url])
-        store._client = FailingFirstGrant([url])
+        monkeypatch.setattr("orchestrator.store.etcd_backend.store.EtcdClient", FailingFirstGrant)
+        store = EtcdStore([made.url])
         ref = await made.system.spawn(child(lambda: store, name="second"))
         await ref.ask(Batch([put("a/1")], request_id="retried"))
+        assert store._client.failed
         assert await list_keys(made) == ["a/1"]
         stored_values = (await made.system.ref("store").ask(Range(""))).values
         assert any(value.lease for value in stored_values), "the stored reply expires"
