@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
+from itertools import takewhile
 from traceback import walk_tb
 from typing import Any
 
@@ -107,7 +108,8 @@ def was_waiting_for_thread(error: BaseException | None) -> bool:
     """Whether a traceback ends where asyncio or anyio waits for a thread. Only the text of a status depends on this."""
     if error is None:
         return False
-    codes = (frame.f_code for frame, _ in walk_tb(error.__traceback__))
+    all_codes = (frame.f_code for frame, _ in walk_tb(error.__traceback__))
+    codes = takewhile(lambda code: code is not asyncio.wait.__code__, all_codes)  # anyio waits for a thread with it.
     for code in [code for code in codes if not code.co_filename.startswith(LIBRARY_DIRECTORY)][-1:]:
         if code.co_name == "run_sync_in_worker_thread" or "run_in_executor" in code.co_names:
             return True
