@@ -81,5 +81,7 @@ def find_task_owner(system: Runtime, task: asyncio.Task[Any] | None) -> Cell | N
     if task is None:
         return None
     owners = (cell for cell in list(system.cells.values()) if task is cell.worker or task in (cell.tasks or ()))
+    if (owner := next(owners, None)) is not None:  # Any use of a hook task would initialize it in this thread.
+        return owner
     creator = task.get_context().get(current.actor)  # as of a task of ``asyncio.gather``
-    return next(owners, None) or (creator and system.cells.get(creator.path))
+    return creator and system.cells.get(creator.path)
