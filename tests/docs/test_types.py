@@ -56,7 +56,8 @@ EXPECTED_ERRORS = [f"mistakes.py:{line}" for line in (*range(5, 9), 17)]
 
 def list_defined_names(code):
     symbols = symtable.symtable(f"async def block():\n{textwrap.indent(code, ' ')}", "block", "exec")
-    return set(symbols.get_children()[-1].get_locals())
+    block = symbols.get_children()[-1]
+    return {name for name in block.get_locals() if not block.lookup(name).is_comp_iter()}
 
 
 def annotate_fixtures(code):
