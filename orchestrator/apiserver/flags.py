@@ -314,7 +314,7 @@ def _read_duration_flag(flags: Mapping[str, Any], flag: str, default: float) -> 
         raise FlagError(flag, str(error)) from error
 
 
-def _select_admission_plugins(flags: Mapping[str, Any]) -> tuple[str, ...] | None:
+def select_admission_plugins(flags: Mapping[str, Any]) -> tuple[str, ...] | None:
     """The admission plugins that the flags and the feature gates leave enabled; None if no flag concerns them."""
     plugin_flags = ("enable-admission-plugins", "disable-admission-plugins")
     if not any(flags.get(flag) for flag in (*plugin_flags, *FEATURE_FLAGS)):
@@ -384,7 +384,7 @@ DIRECT_SETTINGS = {
 """Flags whose value becomes a ``ServerConfig`` setting unchanged."""
 READERS: dict[str, Callable[[Mapping[str, Any]], Any]] = {
     "features": _read_selected_features,
-    "admission": _select_admission_plugins,
+    "admission": select_admission_plugins,
     "audit": _read_audit_settings,
     "pod_security": _read_pod_security,
     "static_admission": _read_static_admission,

@@ -101,7 +101,7 @@ class PodManager:
             spawn=spawn,
             request_sync=request_sync,
             request_orphan_search=parts.orphans.schedule_search,
-            images=create_image_provider(runtime, parts.images),
+            images=create_image_provider(runtime, parts.images, requires_pulls=config.requires_pulls),
             max_restart_seconds=config.settings.max_restart_seconds,
             cluster_domain=config.cluster_domain,
             pod_states=parts.pod_states,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import subprocess
 import threading
 import uuid
@@ -11,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.daemon import Daemon
-from tests.e2e.images import require_docker
+from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.registry import PASSWORD, USER, serve_registry
 
 pytestmark = pytest.mark.e2e
@@ -104,3 +105,28 @@ def test_a_pod_without_the_secret_does_not_run_the_image_of_another_pod(
     reasons = ("-n", namespace, "get", "events", "-o", "jsonpath={.items[*].reason}")
     cluster.wait("the refusal", lambda: "Failed" in cluster.kubectl(*reasons))
     assert "Created" not in cluster.kubectl(*reasons)
+
+
+def test_always_pull_images_lets_no_image_of_the_machine_replace_a_refused_pull(
+    host: str, newest_kubectl: Path, tmp_path: Path
+) -> None:
+    image = f"{host}/team/local:1"
+    subprocess.run(["docker", "tag", IMAGE, image], check=True)
+    reader = {
+        "containers": [{"name": "main", "image": "podium/web", "volumeMounts": [{"name": "i", "mountPath": "/i"}]}],
+        "volumes": [{"name": "i", "image": {"reference": image}}],
+    }
+    daemon = Daemon(tmp_path, "docker", newest_kubectl)
+    try:
+        daemon.up("--enable-admission-plugins", "AlwaysPullImages")
+        daemon.wait("the default account", lambda: daemon.kubectl("get", "serviceaccount", "default"))
+        daemon.apply(pod("runner", image))
+        daemon.apply(json.dumps({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "reader"}, "spec": reader}))
+        for name in ("runner", "reader"):
+            events = ("get", "events", f"--field-selector=involvedObject.name={name}", "-o", "json")
+            daemon.wait("the refusal", lambda events=events: "to pull image" in daemon.kubectl(*events))
+        reasons = daemon.kubectl("get", "events", "-o", "jsonpath={.items[*].reason}").split()
+        assert not {"UsingLocalImage", "Created"} & {*reasons}
+    finally:
+        daemon.down()
+        subprocess.run(["docker", "image", "rm", image], check=True, capture_output=True)

@@ -37,4 +37,5 @@ def build_cluster_info(config: ServerConfig) -> dict[str, object]:
         oldest_peer=OLDEST_PEER,
         kubernetes_version=config.git_version,
         on_etcd=config.on_etcd,
+        requires_pulls="AlwaysPullImages" in config.admission,
     ).to_document()

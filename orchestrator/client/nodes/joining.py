@@ -75,6 +75,8 @@ class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     """The setting ``clusterCIDR``; empty for ``POD_POOL``."""
     oldest_peer: str = ""
     """The oldest release with which the server works."""
+    requires_pulls: bool = False
+    """Whether the cluster has the admission plugin ``AlwaysPullImages``."""
 
     def explain_release_gap(self, url: str) -> str:
         """Why this release cannot work with the server at ``url``, and the remedy; "" if it can."""

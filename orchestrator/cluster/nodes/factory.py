@@ -14,7 +14,7 @@ import msgspec
 
 from actors import Clock, Ref
 from orchestrator.api.features.declared import list_declared_features
-from orchestrator.apiserver.flags import read_features
+from orchestrator.apiserver.flags import read_features, select_admission_plugins
 from orchestrator.client.client import Client
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.cluster.config import ClusterConfig
@@ -66,6 +66,7 @@ class NodeFactory:
             settings=load_node_settings(config),
             declared_features=list_declared_features(features.gates),
             version=format_git_version(features.minor),
+            requires_pulls="AlwaysPullImages" in (select_admission_plugins(config.apiserver) or ()),
         )
         self._shared_config = msgspec.structs.replace(shared_config, **overrides)
         """The settings that all nodes share."""

@@ -87,7 +87,7 @@ def must_join_again(data_dir: Path, url: str, cluster: ClusterInfo) -> bool:
 
 
 async def update_membership_state(data_dir: Path, transport: HttpTransport) -> Membership | None:
-    """Ask the cluster, and store its ID, incarnation and version, and why it refuses the node. Returns the result.
+    """Ask the cluster, and store its ID, incarnation and settings, and why it refuses the node. Returns the result.
 
     Returns None if no server answers, or if the node is leaving the cluster. Raises ``OSError``, and ``JoinError`` if
     the releases of the node and the server are too far apart.
@@ -114,10 +114,15 @@ async def update_membership_state(data_dir: Path, transport: HttpTransport) -> M
         return None
     known = replace(stored.cluster, id=cluster.id, incarnation=cluster.incarnation) if is_adopted else stored.cluster
     if not refusal:
-        known = replace(known, kubernetes_version=cluster.kubernetes_version)
+        known = replace(known, kubernetes_version=cluster.kubernetes_version, requires_pulls=cluster.requires_pulls)
     if (updated := replace(stored, cluster=known, refusal=refusal)) != stored:
         write_membership(data_dir, updated)
     return updated
+
+
+def get_node_overrides(cluster: ClusterInfo) -> dict[str, object]:
+    """The fields of ``NodeConfig`` that follow the settings of the cluster's API server."""
+    return {"version": cluster.kubernetes_version, "requires_pulls": cluster.requires_pulls}
 
 
 async def _is_node_known(client: Client, name: str) -> bool:
@@ -138,7 +143,7 @@ class _CheckServer(Tell, wire_name="orchestrator.daemon.joining.membership_check
 
 class MembershipWatcher(Actor):
     """Logs why the cluster refuses the node. Calls ``restart`` for a new incarnation, which may lack the node's latest
-    registration, and for another version of Kubernetes, which the node has to report."""
+    registration, and for other settings that the node takes from its cluster."""
 
     def __init__(
         self, data_dir: Path, transport: HttpTransport, membership: Membership, restart: Callable[[], None]
@@ -172,6 +177,6 @@ class MembershipWatcher(Actor):
             if has_later_incarnation(updated.cluster, self._membership):
                 self.context.log.warning("the state of the cluster has gone back, so the node registers again")
                 self._restart()
-            elif updated.cluster.kubernetes_version != self._membership.cluster.kubernetes_version:
+            elif get_node_overrides(updated.cluster) != get_node_overrides(self._membership.cluster):
                 self._restart()
         self.context.send_after(CHECK_SECONDS, _CheckServer())

@@ -30,7 +30,7 @@ from orchestrator.cluster.specs import RESTARTS, build_component_spec, build_sup
 from orchestrator.cluster.tree.branches import build_events_supervisor
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
-from orchestrator.daemon.joining.membership_check import MembershipWatcher, update_membership_state
+from orchestrator.daemon.joining.membership_check import MembershipWatcher, get_node_overrides, update_membership_state
 from orchestrator.daemon.joining.membership_file import Membership
 from orchestrator.daemon.joining.registration import register_and_await_cidr
 from orchestrator.daemon.joining.relay import ApiRelay
@@ -113,7 +113,7 @@ class JoinedNode:
                 "taints": tuple(self._membership.taints),
                 "annotations": annotations,
                 "pod_cidr": self._membership.pod_cidr,
-                "version": self._membership.cluster.kubernetes_version,
+                **get_node_overrides(self._membership.cluster),
             },
         )
         await system.spawn(

@@ -180,8 +180,8 @@ class ImageCollector:
         return True
 
 
-def create_image_provider(runtime: Runtime, collector: ImageCollector | None) -> ImageProvider:
+def create_image_provider(runtime: Runtime, collector: ImageCollector | None, *, requires_pulls: bool) -> ImageProvider:
     """The provider of a node's images. Pulls go through the collector, if the node has one."""
     if collector is None:
-        return ImageProvider(runtime.ensure_image)
-    return ImageProvider(collector.ensure_image, collector.pulled.records)
+        return ImageProvider(runtime.ensure_image, requires_pulls=requires_pulls)
+    return ImageProvider(collector.ensure_image, collector.pulled.records, requires_pulls=requires_pulls)

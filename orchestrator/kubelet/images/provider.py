@@ -19,11 +19,17 @@ class ProvidedImage(NamedTuple):
 
 
 class ImageProvider:
-    """Provides the images of one node. ``records`` is None for a runtime that stores no images."""
+    """Provides the images of one node. ``records`` is None for a runtime that stores no images.
 
-    def __init__(self, ensure_image: EnsureImage, records: PullRecords | None = None) -> None:
+    With ``requires_pulls``, no image of the node replaces a pull that has failed.
+    """
+
+    def __init__(
+        self, ensure_image: EnsureImage, records: PullRecords | None = None, *, requires_pulls: bool = False
+    ) -> None:
         self._ensure_image = ensure_image
         self._records = records
+        self._requires_pulls = requires_pulls
 
     async def provide_image(
         self, image: str, policy: str, find_logins: FindLogins, on_pull: Callable[[], None] | None = None
@@ -38,6 +44,8 @@ class ImageProvider:
                 raise never_pull_error(image)
             return await self._ensure_and_record(image, "Always", find_logins, on_pull)
         except OnlyLocalImage as failure:
+            if self._requires_pulls:
+                raise
             if records is not None and not await records.may_replace_pull(image, failure.image_id, find_logins):
                 raise
             return ProvidedImage(failure.image_id, pull_error=failure.message)

@@ -77,6 +77,8 @@ class NodeConfig(msgspec.Struct, frozen=True):
     version: str = KUBELET_VERSION
     machine_addresses: tuple[str, ...] = ()
     """Further addresses at which the host ports of the ``first`` node listen."""
+    requires_pulls: bool = False
+    """Whether the cluster has the admission plugin ``AlwaysPullImages``, so that only a registry may grant an image."""
 
 
 def node_capacity(config: NodeConfig, machine: MachineInfo) -> dict[str, str]:

@@ -225,7 +225,7 @@ class HostNodeFactory(ABC):
             node.remove_tree,
             remote_provisioner=bool(self.config.member or self.config.node_name or self.config.etcd_endpoints),
         )
-        provider = create_image_provider(node.runtime, node.images)
+        provider = create_image_provider(node.runtime, node.images, requires_pulls=config.requires_pulls)
         assert isinstance(node.runtime, LogFileRuntime | LogStreamRuntime)
         volumes = PodVolumes(
             folder / "volumes",
