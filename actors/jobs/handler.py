@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Coroutine
-from itertools import takewhile
+from itertools import pairwise
 from traceback import walk_tb
 from typing import Any
 
@@ -14,6 +14,8 @@ from actors._core.cell import Cell
 from actors._core.owned import Later
 from actors.errors import Refused
 from actors.log import LIBRARY_DIRECTORY
+
+ANYIO_THREAD_CALL = "run_sync_in_worker_thread"
 
 
 class JobHandler:
@@ -108,9 +110,12 @@ def was_waiting_for_thread(error: BaseException | None) -> bool:
     """Whether a traceback ends where asyncio or anyio waits for a thread. Only the text of a status depends on this."""
     if error is None:
         return False
-    all_codes = (frame.f_code for frame, _ in walk_tb(error.__traceback__))
-    codes = takewhile(lambda code: code is not asyncio.wait.__code__, all_codes)  # anyio waits for a thread with it.
-    for code in [code for code in codes if not code.co_filename.startswith(LIBRARY_DIRECTORY)][-1:]:
-        if code.co_name == "run_sync_in_worker_thread" or "run_in_executor" in code.co_names:
+    frames = [frame for frame, _ in walk_tb(error.__traceback__)]
+    frames = [frame for frame in frames if not frame.f_code.co_filename.startswith(LIBRARY_DIRECTORY)]
+    for frame, callee in pairwise(frames):
+        if frame.f_code.co_name == ANYIO_THREAD_CALL and callee.f_code is asyncio.wait.__code__:
+            return bool(frame.f_locals.get("abandon_on_cancel"))  # Otherwise anyio 4.17 has waited for its end.
+    for code in (frame.f_code for frame in frames[-1:]):
+        if code.co_name == ANYIO_THREAD_CALL or "run_in_executor" in code.co_names:
             return True
     return was_waiting_for_thread(error.__context__)
