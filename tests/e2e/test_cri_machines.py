@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.machine_network.ranges import derive_owner_number
 from tests.e2e.containerd import start_containerd
 from tests.e2e.daemon import run_command
 from tests.e2e.images import IMAGE
@@ -23,10 +24,21 @@ pytestmark = pytest.mark.nightly
 SERVER = "echo $HOSTNAME > /index.html; exec httpd -f -vv -p 8080 -h /"
 
 
+def create_host_folder(stack):
+    """Podium 0.4.0 picks one of 256 pod ranges by the path of the CNI configuration, and does not tell the cluster.
+
+    The path must not select one of the first two ranges, from which the worker gets its ``podCIDR``.
+    """
+    while True:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cri-")))
+        if derive_owner_number(str(folder / "cni")) % 256 > 1:
+            return folder
+
+
 class Host:
     def __init__(self, machine, stack):
         self.machine, self.tree = machine, CURRENT_TREE
-        self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="cri-")))
+        self.folder = create_host_folder(stack)
         self._enter = ["nsenter", f"--net=/run/netns/{machine.name}"]  # ``ip netns exec`` would hide the cgroups.
         self._socket = stack.enter_context(start_containerd(self.folder, self._enter)).socket
         stack.callback(self.podium, "down", "--grace-period=1")
