@@ -24,12 +24,12 @@ async def start_and_stop() -> None:
 @pytest.mark.real_loop
 async def test_twenty_starts_and_stops_leave_nothing_behind() -> None:
     tasks, sizes = asyncio.all_tasks(), []
-    threads = threading.active_count()
+    threads = set(threading.enumerate())  # Idle threads of earlier tests may end meanwhile.
     for _ in range(TIMES):
         await start_and_stop()
         await asyncio.sleep(0)
         gc.collect()
         sizes.append(len(gc.get_objects()))
     assert asyncio.all_tasks() == tasks
-    assert threading.active_count() == threads
+    assert set(threading.enumerate()) <= threads
     assert sizes[-1] - sizes[4] < MAX_GROWTH_OBJECTS, sizes

@@ -25,7 +25,7 @@ UNVERIFIED = ssl._create_unverified_context()
 
 
 def test_each_verb_blocks_and_the_thread_ends_with_the_cluster() -> None:
-    before = threading.active_count()
+    before = set(threading.enumerate())
     with Cluster.start(nodes=2, clock="virtual") as cluster:
         cluster.apply(WEB)
         assert cluster.wait("deployment/web", "Available") is not None
@@ -34,7 +34,7 @@ def test_each_verb_blocks_and_the_thread_ends_with_the_cluster() -> None:
         assert {pod.spec.nodeName for pod in cluster.list("pods", app="web")} == {"node-2"}
         with pytest.raises(Unmet, match="it is not there"):
             cluster.wait("deployment/other", "Available", timeout=1.0)
-    assert threading.active_count() == before
+    assert set(threading.enumerate()) <= before
 
 
 @pytest.mark.slow
@@ -45,8 +45,9 @@ def test_a_served_cluster_leaves_no_thread_and_no_file_descriptor() -> None:
             urlopen(get_health_url(cluster.kubeconfig()), context=UNVERIFIED) as response,
         ):
             assert response.status == 200
-        return threading.active_count(), len(os.listdir("/proc/self/fd"))
+        return len(set(threading.enumerate()) - earlier_threads), len(os.listdir("/proc/self/fd"))
 
+    earlier_threads = set(threading.enumerate())
     gc.collect()  # The garbage of earlier tests may hold descriptors.
     assert start_and_count_resources() == start_and_count_resources() == start_and_count_resources()
 

@@ -176,7 +176,7 @@ async def test_a_hundred_starts_and_stops_leave_nothing_behind(capsys: pytest.Ca
     A leak would grow it in both hundreds. CPython's table of interned strings doubles now and then, in one of them.
     """
     starts, stops, cpu = [], [], []
-    tasks, threads, files = asyncio.all_tasks(), threading.active_count(), 0
+    tasks, threads, files = asyncio.all_tasks(), set(threading.enumerate()), 0
     memory: list[int] = []
     blocks: list[int] = []
     for number in range(WARM_UP_STARTS + 201):
@@ -203,7 +203,7 @@ async def test_a_hundred_starts_and_stops_leave_nothing_behind(capsys: pytest.Ca
         )
         print(f"memory of each 100 more: {', '.join(f'{growth / 1024:+.0f} KiB' for growth in grown)}")
     assert asyncio.all_tasks() == tasks
-    assert threading.active_count() == threads
+    assert set(threading.enumerate()) <= threads
     assert count_open_descriptors() == files
     assert min(grown) < 1024 * 1024
     assert min(after - before for before, after in pairwise(blocks)) < 1000  # The timings above take 300.
