@@ -5,11 +5,14 @@ from __future__ import annotations
 import datetime
 import json
 import os
+import signal
+import socket
 import ssl
 import subprocess
 import sys
 import urllib.request
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 from urllib.error import URLError
@@ -187,11 +190,25 @@ def test_a_server_creates_keys_and_waits_for_its_etcd(made: EnvtestEnvironment) 
     server = made.start(
         "kube-apiserver", f"--etcd-servers={made.etcd_url}", f"--secure-port={made.port}", "--cert-dir=."
     )
+    block_until(lambda: not made.folder.samefile(f"/proc/{server.pid}/cwd"), description="the wait for etcd")
+    server.send_signal(signal.SIGSTOP)  # The next test has the moment in which etcd does not listen yet.
     made.start_etcd()
+    server.send_signal(signal.SIGCONT)
     made.context = ssl._create_unverified_context()
     assert made.ask("/healthz") == b"ok"
     assert (made.folder / "apiserver.key").exists()
     assert terminate(server) == (0, "")
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the relay waits only for the socket's file")
+def test_a_server_waits_for_an_etcd_that_does_not_listen_yet(made: EnvtestEnvironment) -> None:
+    """envtest itself starts an API server only after its etcd is healthy."""
+    server = made.start_server()
+    block_until(lambda: not made.folder.samefile(f"/proc/{server.pid}/cwd"), description="the wait for etcd")
+    with socket.socket(socket.AF_UNIX) as bound, suppress(subprocess.TimeoutExpired):
+        bound.bind(f"/proc/{server.pid}/cwd/etcd-{made.etcd_url.rpartition(':')[2]}")
+        server.wait(timeout=5)
+    assert server.returncode is None, server.communicate()[1]
 
 
 @pytest.mark.parametrize(
