@@ -1,7 +1,5 @@
 """Runs blocking functions in the threads or processes of a bounded pool, so that they do not hold the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import math

@@ -1,7 +1,5 @@
 """The clock protocol and its implementation by the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Notices when the wall clock is set, and corrects timestamps that were taken before."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Callable

@@ -8,8 +8,6 @@ does so for calls and bodies, the latter into the receiver's definition of the t
 frames share. A body with a time zone or a pydantic model also has a supplement (``actors.encoding.supplement``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any

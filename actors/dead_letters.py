@@ -1,7 +1,5 @@
 """Undeliverable messages: counted, passed to subscribers, and logged at a bounded rate."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Callable

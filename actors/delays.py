@@ -1,7 +1,5 @@
 """Computes the delays of retries and of periodic checks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import count
 

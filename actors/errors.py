@@ -1,7 +1,5 @@
 """Errors raised by sending and starting. Of the exceptions of a handler, only ``Refused`` reaches the sender."""
 
-from __future__ import annotations
-
 from typing import Any
 
 UNHANDLED = "unhandled"

@@ -1,7 +1,5 @@
 """Why an actor's instance ended."""
 
-from __future__ import annotations
-
 from actors.encoding.report import Report
 
 NORMAL = "normal"

@@ -3,8 +3,6 @@
 Neither writes the values of local variables. structlog is not imported here.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 from collections.abc import Hashable

@@ -1,7 +1,5 @@
 """Mailboxes: their capacity, and what happens to messages that exceed it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """Message types, and the registry that finds them by name when a frame is decoded."""
 
-from __future__ import annotations
-
 import weakref
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar, dataclass_transform, get_args, get_origin

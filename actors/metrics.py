@@ -3,8 +3,6 @@
 Values are summed by the class of the actors and read when they are scraped.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from threading import get_ident

@@ -1,7 +1,5 @@
 """Routers: one address for a group whose members share the messages."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, Protocol
 

@@ -4,8 +4,6 @@ A frame whose trace has a ``traceparent`` makes its handler a child span of the 
 handler sends carry the new span. Other frames cost nothing.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Statistics of actors and systems, as frozen records."""
 
-from __future__ import annotations
-
 import msgspec
 
 from actors.encoding.report import Report

@@ -1,7 +1,5 @@
 """Supervision as data: child specs, restart limits, and which siblings are restarted together. Pure."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from enum import Enum

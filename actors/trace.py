@@ -1,7 +1,5 @@
 """The trace that frames carry: what caused a message."""
 
-from __future__ import annotations
-
 from actors.encoding.report import Report
 
 

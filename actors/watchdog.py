@@ -4,8 +4,6 @@ A thread schedules a heartbeat callback in the loop every 10 ms. If the callback
 thread reports the current task and the stack of the loop's thread.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

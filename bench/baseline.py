@@ -1,7 +1,5 @@
 """Compares this checkout of Podium with another, in alternating rounds."""
 
-from __future__ import annotations
-
 import argparse
 import statistics
 from collections.abc import Mapping, Sequence

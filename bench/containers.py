@@ -5,8 +5,6 @@ containers, with the same settings and mounts, and later stop and remove them. I
 one too, because Docker 20.10 can hang otherwise. Needs Debian's ``busybox-static``.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import contextlib

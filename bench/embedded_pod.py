@@ -5,8 +5,6 @@ Docker creates a network, runs the same container, and removes both. The two alt
 Python's imports, is reported apart. Needs Debian's ``busybox-static``.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import statistics

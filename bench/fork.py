@@ -3,8 +3,6 @@
 All checkouts copy the same daemon. The CPU time includes the command that runs on the copy, but not the daemon.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -8,8 +8,6 @@ With ``--engines docker podman``, it instead runs an ordinary user's cluster on 
 and the writes of the daemon and of all other processes. This needs root, because each engine gets its own namespaces.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Reads the memory of processes on Linux."""
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from pathlib import Path

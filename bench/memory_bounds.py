@@ -3,8 +3,6 @@
 Each workload gets a new daemon. The figures are the growth of its peak resident memory. Needs Linux.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

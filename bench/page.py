@@ -4,8 +4,6 @@ For each screen: time until the first paint and until its content is there, CPU 
 the longest task while it scrolls. Then the delay until a new object is shown. Needs Chromium and the dev packages.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import subprocess

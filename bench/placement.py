@@ -3,8 +3,6 @@
 Each checkout gets the placement that it would choose with ``--cores`` free cores, whatever this machine has.
 """
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 A file in ``tables/`` has a benchmark's command, and its last output with the version, the machine and the load.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

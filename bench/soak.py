@@ -9,8 +9,6 @@ space in the last quarter of the run exceeds the peak of the quarter before it b
 daemon records only ten minutes of history, so that the run reaches that limit.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -4,8 +4,6 @@ The two trees alternate. Each round uses a new process, and embedded clusters, w
 Needs Docker and Debian's ``busybox-static``.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

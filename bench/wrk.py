@@ -1,7 +1,5 @@
 """Loads a server with ``wrk`` and reads the line that the Lua scripts of the benchmarks print."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path

@@ -19,8 +19,6 @@ packages that follow it here:
 ARCHITECTURE.md follows a request through the packages.
 """
 
-from __future__ import annotations
-
 import importlib
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Checks what the functions of users return, so that no result is ignored without an error."""
 
-from __future__ import annotations
-
 import inspect
 import reprlib
 from collections.abc import Generator, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Tells the user how to add the packages of an optional feature (an extra) to this installation of Podium."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

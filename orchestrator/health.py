@@ -20,8 +20,6 @@ Code that follows a stream of events also compares what it knows with the real s
 finds a difference that no event announced, the code calls ``report_missed_events`` and opens the stream again.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ In a simulated cluster nothing fails unless a fault is injected, so ``embedding.
 while the cluster is healthy. In every other cluster they always run.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from weakref import WeakKeyDictionary

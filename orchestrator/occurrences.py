@@ -3,8 +3,6 @@
 Only the processes of a daemon log occurrences. A cluster inside a program stays quiet.
 """
 
-from __future__ import annotations
-
 import logging
 
 from actors.log import Log

@@ -3,8 +3,6 @@
 A file that can hold credentials or request bodies is created here, or lies in a directory from here or ``tempfile``.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Reads ``/proc/PID/stat``."""
 
-from __future__ import annotations
-
 STATE, USER_TICKS, SYSTEM_TICKS, START_TICKS = 0, 11, 12, 19
 """Positions in the result of ``read_status_fields``."""
 

@@ -4,8 +4,6 @@ Each name is imported on first use. The modules ``config``, ``faults``, ``schedu
 these subjects.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from podium import _packages

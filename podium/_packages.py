@@ -1,7 +1,5 @@
 """Finds a user's module that has the name of one of Podium's packages. This file imports none of these packages."""
 
-from __future__ import annotations
-
 import sys
 from importlib.util import find_spec
 from pathlib import Path

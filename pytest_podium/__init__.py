@@ -9,8 +9,6 @@ It imports neither ``actors`` nor ``orchestrator`` until a test uses one of thes
 PYTEST_DONT_REWRITE
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import ModuleType

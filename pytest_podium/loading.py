@@ -1,7 +1,5 @@
 """Imports the implementation of the fixtures. PYTEST_DONT_REWRITE"""
 
-from __future__ import annotations
-
 from importlib import import_module
 from pathlib import Path
 from runpy import run_path

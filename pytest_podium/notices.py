@@ -1,7 +1,5 @@
 """The option ``--podium-strict``, and the lines about what the tests of a run did not check. PYTEST_DONT_REWRITE"""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The option ``--podium-seed``. PYTEST_DONT_REWRITE"""
 
-from __future__ import annotations
-
 import argparse
 
 import pytest

@@ -1,7 +1,5 @@
 """Settings of all tests: async tests run in virtual time and may leave no task, and logs are plain text."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -3,8 +3,6 @@
 A proxy forwards any member at run time. Type checkers, editors and ``help`` need the members to be declared.
 """
 
-from __future__ import annotations
-
 import inspect
 from pathlib import Path
 from typing import get_overloads
@@ -17,8 +15,6 @@ NOT_FORWARDED = {"client", "faults"}
 """The members that return proxies."""
 HEADER = '''\
 """The members of ``Cluster`` and ``Faults`` in their proxies. Do not edit: ``make reference`` generates this file."""
-
-from __future__ import annotations
 
 from collections.abc import Callable
 from typing import Any

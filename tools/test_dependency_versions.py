@@ -4,8 +4,6 @@ The first argument is ``lowest`` or ``newest``, and other arguments are passed t
 ``.cache``, and has the Python that runs this script.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

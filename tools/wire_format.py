@@ -4,8 +4,6 @@ Stores hold these forms, and the members of a cluster exchange them during an up
 adds new entries to ``tests/policy/wire_format.txt``, and removes none.
 """
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Cancels work when nobody waits for its result any more."""
 
-from __future__ import annotations
-
 import asyncio
 from types import TracebackType
 

@@ -1,7 +1,5 @@
 """Finds the message types in the annotation of an actor's ``receive``, so that other types are refused, not lost."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from types import UnionType
 from typing import Any, Protocol, Union, get_args, get_origin

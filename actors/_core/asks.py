@@ -4,8 +4,6 @@ Most asks use a few different timeouts. Asks with the same timeout expire in the
 share one timer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The second part of a frame: the expected reply, its deadline, and the trace."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, Protocol
 

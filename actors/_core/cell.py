@@ -4,8 +4,6 @@ The life-cycle state changes only by the methods of ``Cell``. The comments in it
 write the other attributes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections import deque

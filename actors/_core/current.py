@@ -1,7 +1,5 @@
 """The actor and the trace of the code that is currently running."""
 
-from __future__ import annotations
-
 import asyncio
 from contextvars import ContextVar
 from typing import TYPE_CHECKING

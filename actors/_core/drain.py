@@ -3,8 +3,6 @@
 The drain polls the actors, because counting their work would slow down every message.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from typing import TYPE_CHECKING, Any

@@ -6,8 +6,6 @@ causes a page fault for every third frame of 1 KB, which costs as much as sendin
 (``docs/designs/0002-what-mail-costs.md``).
 """
 
-from __future__ import annotations
-
 HEAP_BYTES = 4 << 20
 """The size of three full default mailboxes with 1.3 KiB frames. glibc keeps up to twice as much free memory."""
 

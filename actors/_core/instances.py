@@ -1,7 +1,5 @@
 """Creates actor instances from their specs, including those of supervisors."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from actors._core.accepted import find_accepted_types

@@ -1,7 +1,5 @@
 """Tells the outcomes of tests, such as that of pytest-timeout, from crashes. An outcome is meant for the program."""
 
-from __future__ import annotations
-
 import asyncio
 
 TEST_FRAMEWORKS = ("_pytest", "hypothesis")

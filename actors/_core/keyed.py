@@ -1,7 +1,5 @@
 """An actor for each key: created by its first message, ended when it is idle, created again by the next message."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Awaitable
 from typing import Any

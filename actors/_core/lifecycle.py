@@ -1,7 +1,5 @@
 """Starts and ends the instances of an actor, with a deadline for each step."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any

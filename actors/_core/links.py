@@ -1,7 +1,5 @@
 """Links between instances that end together. A link is symmetric and is removed when either instance ends."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from actors.exit import LINKED, Exit

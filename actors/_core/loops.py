@@ -3,8 +3,6 @@
 The loops of an actor, such as those of a job queue or a topic, are its tasks, and its supervisor restarts them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Coroutine

@@ -4,8 +4,6 @@ A *mark* precedes the type name in the envelope. A release that does not know th
 unknown type, and never runs it. The receive loop learns of a mark from the decoder, so that it needs no check.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import Any
 

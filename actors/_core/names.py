@@ -1,7 +1,5 @@
 """Registered names: each refers to one actor, across restarts, until the actor ends for good."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from actors.errors import NameTaken

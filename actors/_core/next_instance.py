@@ -1,7 +1,5 @@
 """Watches a key that has no instance, without starting one."""
 
-from __future__ import annotations
-
 from actors._core.cell import Cell
 
 Watches = dict[str, dict[Cell, "NextInstanceWatch"]]

@@ -1,7 +1,5 @@
 """Tasks owned by an actor: they end with its instance, and their exceptions are reported."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from functools import partial

@@ -1,7 +1,5 @@
 """The way into a system for other threads and event loops."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Restarts children as their supervision spec demands."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Coroutine

@@ -3,8 +3,6 @@
 Adding or removing one of n names remaps about 1/n of the keys.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable
 from functools import lru_cache

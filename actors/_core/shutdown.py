@@ -1,7 +1,5 @@
 """Shuts a system down: waits for a signal, lets actors finish their work, and stops them within a deadline."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Handles SIGTERM and SIGINT: the first signal ends ``System.until_signal``, the second cuts the drain short."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import Callable

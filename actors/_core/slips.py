@@ -2,8 +2,6 @@
 for the first actor of a class.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 from traceback import walk_tb

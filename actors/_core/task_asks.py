@@ -5,8 +5,6 @@ waits for a task, so ``is_waiting_for`` follows the task's done callbacks. If it
 cycle is not detected and ends with the ask's timeout.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Iterator

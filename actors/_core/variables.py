@@ -4,8 +4,6 @@ A task has one ``contextvars.Context``, but a worker task runs the handlers of m
 actor's context for each step of the coroutine, that is, from one suspension to the next.
 """
 
-from __future__ import annotations
-
 import operator
 import types
 from collections.abc import Awaitable, Callable, Generator

@@ -5,8 +5,6 @@ handler suspends its worker, so a worker that leaves further actors in the ready
 is the only receive loop of the library, and the only place that catches exceptions of handlers, to end the instance.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable

@@ -20,8 +20,6 @@ Modules in reading order:
   ``postgres`` with ``postgres_pool``, and ``parent`` (a worker process uses the store of its parent).
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Final, TypeAlias, TypeVar
 
 T = TypeVar("T")

@@ -1,7 +1,5 @@
 """Lets the durable actors of a stopping system handle the messages that they have accepted (guarantee 7.13)."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from typing import Any

@@ -4,8 +4,6 @@ Each system claims a key with its name, so its address disappears with its lease
 in answer to a claim. A lookup therefore takes the key of an absent system, and releases that key at once.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

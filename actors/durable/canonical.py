@@ -1,7 +1,5 @@
 """One encoding for all values that are equal. Stored fingerprints depend on it, so its results must never change."""
 
-from __future__ import annotations
-
 import dataclasses
 import math
 from abc import ABC, abstractmethod

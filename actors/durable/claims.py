@@ -5,8 +5,6 @@ before the lease does, so that no other system can hold one of their keys at the
 system writes after its lease.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ Each record has one beside its fingerprint, so that a key can move to a system w
 system has written have nothing else.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 from collections.abc import Collection, Iterator, Mapping

@@ -5,8 +5,6 @@ Descendants can store changes until they have stopped. The state of an erased ke
 the erasure before it starts any child.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import NamedTuple
 

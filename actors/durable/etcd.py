@@ -5,8 +5,6 @@ transaction requires that the key of the system has the revision which the last 
 up, but arrives later, therefore has no effect.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Calls of etcd's JSON gateway, in which keys and values are in base64."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import io

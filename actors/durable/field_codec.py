@@ -1,7 +1,5 @@
 """Converts the durable fields of one instance to their stored form and back, without losing data either way."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any

@@ -1,7 +1,5 @@
 """The durable fields that the class of an actor declares, and the events that it applies to them."""
 
-from __future__ import annotations
-
 import inspect
 from types import GenericAlias
 from typing import Annotated, Any, NamedTuple, get_args, get_origin

@@ -5,8 +5,6 @@ therefore has a hash of the values, and records which fields the hash covers. A 
 by today's classes alone. Fingerprints are stored, so the result for a message must never change.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import defaultdict
 from collections.abc import Collection, Iterator

@@ -3,8 +3,6 @@
 Other actors cost nothing: a class is examined once, when its first actor is created.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from actors._core.slips import EVENT_SIGNATURES, SIGNATURES, warn_about_signatures

@@ -1,7 +1,5 @@
 """The initial values of durable fields, and whether the next instance of the actor would get the same values."""
 
-from __future__ import annotations
-
 import ast
 import dataclasses
 import types

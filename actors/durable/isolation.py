@@ -1,7 +1,5 @@
 """The failures of a batch of keys: a key that the store refuses fails alone, and no caller is left waiting."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Loads and commits the state of many actors at once: during one call of the store, the next one is collected."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Sequence

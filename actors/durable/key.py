@@ -1,7 +1,5 @@
 """The key under which the state of an actor is stored."""
 
-from __future__ import annotations
-
 from actors._core.cell import Cell
 
 

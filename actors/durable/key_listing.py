@@ -1,7 +1,5 @@
 """Lists the keys of a ``Keyed`` actor that have something in the store."""
 
-from __future__ import annotations
-
 import sys
 
 from actors._core.cell import Cell

@@ -1,7 +1,5 @@
 """Refuses declarations that look durable but store nothing."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re

@@ -3,8 +3,6 @@
 ``IdState`` lists the states of an ID, and ``RESPONSES`` says what an ask gets in each state.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from enum import Enum, auto

@@ -1,7 +1,5 @@
 """The store of a worker process: that of its parent, reached by messages to the actor that owns the process."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Any

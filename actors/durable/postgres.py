@@ -8,8 +8,6 @@ No setting, lock or prepared statement outlasts a transaction, so a pooler may g
 Statements without arguments are sent together, because they take one round trip and never wait for the client.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import uuid

@@ -4,8 +4,6 @@ asyncpg's own pool waits for a server that has fallen silent when it takes a con
 URL one timeout, which the first host can use up.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections import deque

@@ -1,7 +1,5 @@
 """Lists the stored keys below many prefixes with few reads."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """Checks that an encoded value will be read back as it is, before the value is stored."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

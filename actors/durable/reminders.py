@@ -4,8 +4,6 @@ A due reminder is put into the mailbox like the message of a timer. The reminder
 period, in the same commit as the changes of its handler.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

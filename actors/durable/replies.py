@@ -11,8 +11,6 @@ Both have an extension type as their body. A reader that does not know them ther
 class migrates, and cannot lose a reply.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 from collections.abc import Iterator

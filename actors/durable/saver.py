@@ -4,8 +4,6 @@ A reply leaves after the commit of everything that its handler could see. Meanwh
 so that many changes of one actor share a commit as well.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Coroutine, Sequence

@@ -1,7 +1,5 @@
 """Wall-clock times at which stored work is due, and a timer for them. Reminders and jobs use both."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 from collections.abc import Callable

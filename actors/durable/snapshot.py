@@ -7,8 +7,6 @@ releases ignore these entries.
 A state with a migration number is an array of that number and the map, which earlier releases refuse.
 """
 
-from __future__ import annotations
-
 import zlib
 
 import msgspec

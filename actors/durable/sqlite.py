@@ -4,8 +4,6 @@ The layout has a version, ``PRAGMA user_version``. To change it, raise ``VERSION
 before to ``MIGRATIONS``; files of all earlier versions must open.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sqlite3

@@ -5,8 +5,6 @@ does. An open file description lock of Linux belongs to one descriptor, and conf
 program. On macOS and BSD, ``flock`` has the same properties, but covers the whole file.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import sys

@@ -4,8 +4,6 @@ The store holds a snapshot and the events after it. Besides the application's ev
 that an actor with many reminders or entries need not rewrite all of them for each message.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What a database must do to keep the state of actors."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from typing import Protocol

@@ -1,7 +1,5 @@
 """Warns about names under which stored state, reminders or jobs would not be found after a restart."""
 
-from __future__ import annotations
-
 import os
 import re
 

@@ -7,8 +7,6 @@ The store key of a mark is ``//wake/<due time in binary digits>/<key of the acto
 cover all marks up to a given time, and a scan does not have to read the marks that are due later.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import suppress

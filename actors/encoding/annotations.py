@@ -1,7 +1,5 @@
 """Reads annotations one at a time, so that a name that only type checkers know affects no other annotation."""
 
-from __future__ import annotations
-
 import annotationlib
 import inspect
 import sys

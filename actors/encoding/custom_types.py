@@ -1,7 +1,5 @@
 """Types that msgspec does not know in messages, replies and state: pydantic models and registered types."""
 
-from __future__ import annotations
-
 import dataclasses
 import sys
 from collections.abc import Callable, Coroutine, Sequence

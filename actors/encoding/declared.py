@@ -1,7 +1,5 @@
 """The classes that an annotation permits. A decoder creates instances of no other classes that its data names."""
 
-from __future__ import annotations
-
 import dataclasses
 import types
 import zlib

@@ -1,7 +1,5 @@
 """Finds where a decoded value differs from the original, and warns the sender."""
 
-from __future__ import annotations
-
 import reprlib
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, time

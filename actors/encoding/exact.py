@@ -4,8 +4,6 @@ None, booleans, numbers, strings, bytes and refs stand for themselves. Any other
 Besides a few classes of the standard library, only declared and registered classes are ever instantiated.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import sys

@@ -4,8 +4,6 @@ The *plain* form is the model's output format, which every release reads and val
 Python mode, because its JSON mode masks secrets and rejects arbitrary bytes. ``exact`` adds the values themselves.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from copy import copy

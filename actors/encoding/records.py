@@ -1,7 +1,5 @@
 """Compares the records in a value with their plain data: finds the fields that only one of the two has."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections import deque
 from collections.abc import Iterator

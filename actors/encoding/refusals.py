@@ -1,7 +1,5 @@
 """Encodes ``Refused`` errors. The plain form has code, message and detail; the supplement has class and attributes."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import lru_cache
 from inspect import ismemberdescriptor

@@ -1,7 +1,5 @@
 """Keeps the exact forms of models and times when a migration moves their plain data to other positions."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterator
 from contextlib import suppress

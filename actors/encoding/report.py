@@ -1,7 +1,5 @@
 """The base class of the library's statuses and statistics, which web frameworks can return as they are."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterator
 from functools import cache

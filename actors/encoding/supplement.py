@@ -7,8 +7,6 @@ The plain form is what msgspec writes. Earlier releases read only that form, so 
 - otherwise both parts are *wrapped* in an extension type.
 """
 
-from __future__ import annotations
-
 import struct
 
 import msgspec

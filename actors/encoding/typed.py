@@ -5,8 +5,6 @@ data at that position, and the exact form. If an earlier release or a migration 
 matches, and the data is decoded as it is. ``relocation`` follows the data that a migration only moves.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import zlib
 from collections.abc import Callable, Iterable

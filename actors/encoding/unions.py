@@ -5,8 +5,6 @@ ignores. For decoding, msgspec gets the annotation with a *stand-in* class for e
 contains a union. msgspec passes the data at a stand-in to a hook, which converts that data.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Mapping
 from functools import partial

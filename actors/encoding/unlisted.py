@@ -3,8 +3,6 @@
 A migration gets them as entries of the plain form, because a model that it edits no longer matches its supplement.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -1,7 +1,5 @@
 """One job in the memory of a ``Jobs`` actor."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Decides which waiting job of a ``Jobs`` actor begins next, and when."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable
 

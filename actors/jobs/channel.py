@@ -1,7 +1,5 @@
 """The reports about jobs, which are MessagePack arrays on a socket of their own, and the marker of the running job."""
 
-from __future__ import annotations
-
 import mmap
 import os
 

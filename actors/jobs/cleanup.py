@@ -3,8 +3,6 @@
 Each clean-up has a thread, because the job or its neighbour may block the event loop.
 """
 
-from __future__ import annotations
-
 import gc
 import math
 import threading

@@ -1,7 +1,5 @@
 """Wraps the handler of a pool's worker, to report when each job begins, occupies the event loop and ends."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from itertools import pairwise

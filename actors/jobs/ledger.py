@@ -1,7 +1,5 @@
 """What a parent knows about the jobs in one of its worker processes."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import socket

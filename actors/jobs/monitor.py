@@ -1,7 +1,5 @@
 """Reports the jobs of a worker process to its parent. A thread samples which actor keeps the event loop busy."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

@@ -4,8 +4,6 @@ Python has no hook that provides a new program, and threads do not inherit conte
 wraps the public functions that start programs and threads, but only in a worker process that runs a pool's workers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import concurrent.futures
 import inspect

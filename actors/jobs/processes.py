@@ -1,7 +1,5 @@
 """Finds and kills the processes that a program has started. Without Linux's /proc, only process groups are found."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,7 +1,5 @@
 """A program that a job has started."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A pool that keeps its jobs: with priorities, a rate limit, repeated attempts, and results for later."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import cached_property, partial

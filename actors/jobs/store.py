@@ -1,7 +1,5 @@
 """The stored jobs of one ``Jobs`` actor, and the mark that starts its key when the next job is due."""
 
-from __future__ import annotations
-
 import msgspec
 
 from actors._core.cell import Cell

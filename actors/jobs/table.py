@@ -1,7 +1,5 @@
 """The jobs of a ``Jobs`` actor by their ID, from their submission to their deletion."""
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import math

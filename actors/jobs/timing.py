@@ -3,8 +3,6 @@
 A job's time pauses while a neighbour blocks that loop, but in total for at most the sum of all workers' limits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter, deque

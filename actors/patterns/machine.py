@@ -1,7 +1,5 @@
 """State machines: actors whose states are methods and whose transitions are a table, like OTP's ``gen_statem``."""
 
-from __future__ import annotations
-
 import inspect
 import math
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Asking many actors at once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Worker pools: one address for a number of workers that grows and shrinks with the load."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter, deque

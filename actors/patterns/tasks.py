@@ -4,8 +4,6 @@
 ``RequestTasks`` is for work that ends with one request or connection: an exception ends only that work.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Iterator
 from typing import Any, Self

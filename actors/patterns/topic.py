@@ -4,8 +4,6 @@ Each subscriber has its own stream, so a slow one does not delay the others, unl
 topic, and eventually its publishers, slow down to its pace.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import deque

@@ -4,8 +4,6 @@ A subscription is a *record* below its topic. That of a keyed subscriber also ha
 path. The subscriber deletes its tickets when it is erased, and a topic checks the ticket before it starts the key.
 """
 
-from __future__ import annotations
-
 import hashlib
 
 import msgspec

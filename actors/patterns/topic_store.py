@@ -4,8 +4,6 @@ Each subscription has a record in the store. A wake-up mark makes another system
 so the subscribers learn of the gap even if nothing more is published.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any

@@ -9,8 +9,6 @@ Only the last ask can close a cycle. A chase therefore starts only when an ask r
 asks of idle actors cost nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Protocol
 

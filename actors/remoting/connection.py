@@ -1,7 +1,5 @@
 """An asyncio protocol that connects a ``ProtocolSession`` to a transport, with one write per turn of the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import contextvars

@@ -1,7 +1,5 @@
 """Keeps a connection to one address and reconnects with back-off."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl

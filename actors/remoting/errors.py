@@ -1,7 +1,5 @@
 """Errors raised while connecting nodes, and the violation that ends a connection."""
 
-from __future__ import annotations
-
 import msgspec
 
 from actors.errors import ActorError

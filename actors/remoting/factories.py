@@ -1,7 +1,5 @@
 """Names the factories of actors, so that another process can import them."""
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Callable
 from typing import Any

@@ -11,8 +11,6 @@ other sends REFUSE with the reason. A node may get messages as soon as it has se
 connection to the same node in place of the proof.
 """
 
-from __future__ import annotations
-
 import struct
 from enum import Enum
 

@@ -1,7 +1,5 @@
 """All bounds of remoting: those fixed by the protocol, and those that a system can configure."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

@@ -1,7 +1,5 @@
 """The source of connections: sockets, or ``actors.testing.MemoryNetwork`` in tests."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import ssl

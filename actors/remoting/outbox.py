@@ -1,7 +1,5 @@
 """Messages to one node that wait for its credit, bounded in number and bytes, and the senders waiting for room."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Iterator

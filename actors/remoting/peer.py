@@ -1,7 +1,5 @@
 """A connected node: sends messages to it, and delivers the messages it sends."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

@@ -9,8 +9,6 @@ while the actor is slow, more while it takes them at once. Those that the actor 
 for its next instance.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter

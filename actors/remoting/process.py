@@ -1,7 +1,5 @@
 """A worker process as an actor: the actor starts the process and crashes when it ends."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

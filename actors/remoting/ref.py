@@ -1,7 +1,5 @@
 """The ref of an actor on another node."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from threading import get_ident

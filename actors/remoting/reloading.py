@@ -1,7 +1,5 @@
 """A TLS context whose certificates can change while listeners and connection pools hold the context."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable
 from typing import Any

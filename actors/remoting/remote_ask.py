@@ -1,7 +1,5 @@
 """Asks from other nodes: local replacements for the asker's future and for a sender that waits for room."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Protocol
 

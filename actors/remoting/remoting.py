@@ -1,7 +1,5 @@
 """The connections of a system to other nodes: its listeners, dialers and peers."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import secrets

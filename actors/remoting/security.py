@@ -1,7 +1,5 @@
 """Mutual authentication of nodes by a shared secret or by TLS certificates."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import ssl

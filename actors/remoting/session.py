@@ -5,8 +5,6 @@ sent while any credit is left, and the receiver returns credit as its mailboxes 
 credit. A side that has nothing to send sends heartbeats; if none arrive, the connection is lost.
 """
 
-from __future__ import annotations
-
 from typing import Any, NoReturn
 
 from actors.remoting import wire

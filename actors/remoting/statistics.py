@@ -1,7 +1,5 @@
 """Statistics of connections, as frozen records."""
 
-from __future__ import annotations
-
 from actors.encoding.report import Report
 
 

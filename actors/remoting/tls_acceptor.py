@@ -3,8 +3,6 @@
 asyncio's own servers start a handshake for every connection, so strangers could use up memory and file descriptors.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Watches across a connection: those of local actors at the peer, and those of the peer here."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Protocol
 

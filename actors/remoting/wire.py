@@ -4,8 +4,6 @@ A frame consists of the length of the rest (4 bytes, big-endian), its kind (1 by
 three parts of a mailbox frame unchanged, so they can be relayed without decoding.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 

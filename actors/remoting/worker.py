@@ -5,8 +5,6 @@ exits immediately, even if its event loop is blocked. A fork of the parent may k
 watches the ID of its parent process. When the connection to the parent ends, the process stops its actors and exits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -4,8 +4,6 @@ Both are lines of JSON on a socket of their own. The worker writes a record befo
 record arrives even if the worker's event loop is blocked or the process dies next.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import logging

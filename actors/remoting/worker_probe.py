@@ -4,8 +4,6 @@ The parent sends the actor's path as a line of JSON on a socket of its own. A th
 byte, because the worker's event loop may be unable to.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import socket

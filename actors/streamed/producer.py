@@ -1,7 +1,5 @@
 """The actor's end of a stream: runs the iterator that the handler has returned, as the task of a ``later`` reply."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable

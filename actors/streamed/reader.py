@@ -1,7 +1,5 @@
 """The caller's end of a stream. Any one thread or event loop can read it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Passes the stream of a pool's worker on to the pool's caller. The items stay encoded, and there is one window."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors.streamed.slot import Grant, ItemSink, StreamAsk

@@ -1,7 +1,5 @@
 """What both ends of a stream agree on: the window, the item type, and the reply slot that also takes items."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A clock advanced by the test, for any event loop."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

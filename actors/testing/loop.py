@@ -4,8 +4,6 @@ When no callback is ready, the clock jumps to the next timer. Without a timer no
 then raises ``Deadlock``, where others would hang.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import random

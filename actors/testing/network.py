@@ -7,8 +7,6 @@ Packets are delayed, lost and resent, or duplicated. Programs see a byte stream 
 than it was written. A partition holds back all packets until it is healed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import ssl

@@ -6,8 +6,6 @@ order of ready callbacks by that seed (``random`` chooses one); ``--seeds K`` ru
 starting at N. A failing test prints the command that repeats its order.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable, Generator, Iterator, Mapping

@@ -1,7 +1,5 @@
 """A probe: an actor that records its messages for a test."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from typing import Any

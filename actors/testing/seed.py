@@ -1,7 +1,5 @@
 """Parses seeds given on a command line."""
 
-from __future__ import annotations
-
 import random
 
 MAX_RANDOM_SEED = 1_000_000

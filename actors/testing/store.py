@@ -1,7 +1,5 @@
 """A store in memory, for tests of actors with ``Durable`` fields."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

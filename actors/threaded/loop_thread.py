@@ -1,7 +1,5 @@
 """Keeps an async context manager open on an event loop in a thread of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import threading

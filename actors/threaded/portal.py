@@ -1,7 +1,5 @@
 """Runs calls on an event loop for code outside that loop."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import os

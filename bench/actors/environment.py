@@ -1,7 +1,5 @@
 """Creates a virtual environment for each measured library under ``.cache/``; later runs reuse it."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

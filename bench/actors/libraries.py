@@ -1,7 +1,5 @@
 """The measured libraries, with the packages and the Python version that each needs, and the cases."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

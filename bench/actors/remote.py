@@ -4,8 +4,6 @@
 processes per message. ``bench.actors`` runs ``CASES`` for the comparison.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import resource

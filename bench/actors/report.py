@@ -1,7 +1,5 @@
 """Reports medians and ranges as JSON, as a Markdown table and as a plot."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Mapping, Sequence
 from pathlib import Path

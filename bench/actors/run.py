@@ -4,8 +4,6 @@ Rounds alternate between the libraries, so that load on the machine affects all 
 because some libraries use threads or processes. For cases in one process the CPU time is recorded too.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

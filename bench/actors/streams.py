@@ -3,8 +3,6 @@
 Ray gets a virtual environment under ``.cache/``, unless the variable ``RAY_PYTHON`` names an interpreter that has it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import statistics

@@ -5,8 +5,6 @@
 only Podium is measured.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import statistics

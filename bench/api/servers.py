@@ -1,7 +1,5 @@
 """Starts the two compared API servers, both without nodes, and gives them the same objects and user."""
 
-from __future__ import annotations
-
 import base64
 import json
 import ssl

@@ -1,7 +1,5 @@
 """Counts the calls or imported modules of short workloads, and fails if a count exceeds its budget by more than 3%."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

@@ -1,7 +1,5 @@
 """Counts the work of one workload in a new process: ``python -m bench.counts.counting WORKLOAD UNIT``."""
 
-from __future__ import annotations
-
 import cProfile
 import gc
 import os

@@ -3,8 +3,6 @@
 The functions import Podium themselves, because imports are a part of what is counted.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import random

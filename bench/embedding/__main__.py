@@ -6,8 +6,6 @@ measured if it is installed, etcd with a kube-apiserver (as envtest starts them)
 ``python -m bench.embedding --apiserver PATH --etcd PATH``. Results are in ``bench/results/embedding.json``.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib.util
 import json

@@ -1,7 +1,5 @@
 """The measured alternatives. Each function starts its cluster several times, as users do, and returns the times."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import statistics

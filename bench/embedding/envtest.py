@@ -1,7 +1,5 @@
 """Starts what envtest starts: etcd without fsync, and a kube-apiserver until it reports to be ready."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import ssl

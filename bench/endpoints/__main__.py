@@ -5,8 +5,6 @@ another address, and the time runs from the request to the moment when ``nft mon
 next one's turn. Needs root. Results are in ``bench/results/endpoints.json``.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

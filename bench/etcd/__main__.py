@@ -4,8 +4,6 @@ Starts Debian's ``etcd-server``, or the program in ``ETCD=path``. Each round mea
 the tables have the medians of the rounds.
 """
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import sys

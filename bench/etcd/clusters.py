@@ -1,7 +1,5 @@
 """Starts a daemon with the built-in store, or an etcd and the daemons that share it."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

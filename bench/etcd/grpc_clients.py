@@ -1,7 +1,5 @@
 """One control plane on etcd with Podium's gRPC client and with grpclib: ``python -m bench.etcd.grpc_clients``."""
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import sys

@@ -1,7 +1,5 @@
 """The interface of ``GrpcConnection`` on grpclib, for comparison. It handles no failures, which favours grpclib."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The measured work: requests that are spread evenly over the daemons, and identical pods in this process."""
 
-from __future__ import annotations
-
 import asyncio
 import statistics
 import time

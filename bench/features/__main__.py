@@ -3,8 +3,6 @@
 The contestants take turns, and a figure is the median of the rounds. Needs Linux.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import math

@@ -3,8 +3,6 @@
 Other benchmarks measure ``up`` and ``fork``. The commands that need real containers or further machines are left out.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import os

@@ -3,8 +3,6 @@
 It also runs with other checkouts, so it uses only public names. ``bench.actors`` measures messages between processes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

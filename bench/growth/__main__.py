@@ -1,7 +1,5 @@
 """Compares the cost of one object at a usual size and at ten times that size. A ratio above 1.5 fails."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """An axis is a workload whose size can be chosen, and whose cost should be proportional to that size."""
 
-from __future__ import annotations
-
 import pkgutil
 from collections.abc import Callable, Coroutine, Mapping
 from contextlib import AbstractContextManager

@@ -1,7 +1,5 @@
 """Clusters in virtual time, and the check of a workload's end state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

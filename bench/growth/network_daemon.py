@@ -1,7 +1,5 @@
 """A daemon that installs rules in the kernel, and the checks of their effect. Only for axes with ``needs_root``."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Manifests of the endpoints, policies and routes of numbered applications."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from ipaddress import IPv4Network
 

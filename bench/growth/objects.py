@@ -1,7 +1,5 @@
 """Manifests of numbered applications."""
 
-from __future__ import annotations
-
 from typing import Any
 
 Object = dict[str, Any]

@@ -4,8 +4,6 @@ At such sizes, a scan of all objects is too small a part of the total to change 
 therefore taken for each line. A returned list counts once for each item, because copying a list runs no line.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import defaultdict
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Measures the CPU time and the memory of a workload at one size."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

@@ -1,7 +1,5 @@
 """Runs a measurement in a new process, so that earlier measurements affect neither its memory nor its caches."""
 
-from __future__ import annotations
-
 import cProfile
 import gc
 import json

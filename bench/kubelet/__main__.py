@@ -3,8 +3,6 @@
 Each round of each system runs in new network, mount and PID namespaces, and leaves nothing behind.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Starts a cluster of either system with one node. Both get the same containerd, CNI configuration and images."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

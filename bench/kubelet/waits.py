@@ -1,7 +1,5 @@
 """Measures the time from a client's request to the watch event that reports its effect."""
 
-from __future__ import annotations
-
 import json
 import random
 import statistics

@@ -5,8 +5,6 @@ settings, so its kubelets record all Events, although KWOK records none. The sys
 another checkout.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

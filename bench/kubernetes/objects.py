@@ -1,7 +1,5 @@
 """The objects that the benchmarks of reads list. No two objects have the same metadata, spec or status."""
 
-from __future__ import annotations
-
 from hashlib import sha256
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The times of reads, in the forms that kubectl and Go clients ask for. Both systems get the same objects."""
 
-from __future__ import annotations
-
 import asyncio
 import statistics
 import subprocess

@@ -1,7 +1,5 @@
 """Starts the two compared systems, each with the same number of nodes and the same token for its administrator."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """A rollout while many clients watch its pods."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import re

@@ -1,7 +1,5 @@
 """The rows of the comparison: job files of ``examples/bench``, and requests that ``wrk`` and client-go send."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

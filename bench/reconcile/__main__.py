@@ -4,8 +4,6 @@
 leaves out the largest cell and limits the churn to a minute.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import subprocess

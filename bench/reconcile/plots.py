@@ -1,7 +1,5 @@
 """Plots the results: Ready pods over time for one cell, and the cost per pod against the size for all."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -6,8 +6,6 @@ one process and keeps its connections to the server. They are measured in turn. 
 request costs, whatever else the machine does. Results are in ``bench/results/router.json``.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -4,8 +4,6 @@
 Times are CPU time, because the work has no other waits. Results are in ``bench/results/rules.json``.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import resource

@@ -4,8 +4,6 @@
 tenth of the size. ``--profile FILE`` writes stacks for a flame graph and prints microseconds per pod and component.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -3,8 +3,6 @@
 The data is from ``test/integration/scheduler_perf/*/performance-config.yaml`` of Kubernetes 1.37.2.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 MOON_ZONES = ("moon-1", "moon-2", "moon-3")

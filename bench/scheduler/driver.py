@@ -4,8 +4,6 @@ As in the daemon, fsync, RBAC, admission, validation, managed fields, ``Schedule
 client of the API creates the pods in batches of single requests, and counts those that the API shows as bound.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

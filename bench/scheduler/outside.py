@@ -5,8 +5,6 @@ standard output confirms that they are created. The client uses plain HTTP/1.1 o
 costs little and the server is measured.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import ssl

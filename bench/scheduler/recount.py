@@ -1,7 +1,5 @@
 """Checks the final placement of all pods, using only the Node and Pod objects."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from typing import Any
 

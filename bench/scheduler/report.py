@@ -1,7 +1,5 @@
 """Reports the results of the cells as a table and a plot."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

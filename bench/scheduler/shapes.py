@@ -4,8 +4,6 @@ The data is from ``test/integration/scheduler_perf/templates`` of Kubernetes 1.3
 ``priority``, the pod names a PriorityClass of that value instead, because admission refuses a number.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 Object = dict[str, Any]

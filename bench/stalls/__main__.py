@@ -4,8 +4,6 @@ One daemon with a memory cap of 1 GiB serves each case at a tenth of its largest
 cases whose titles contain one of them; without words, the results are written to ``results/stalls.json``.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json

@@ -4,8 +4,6 @@ A case yields its requests. The last one is measured, and the earlier ones prepa
 namespace of that name exists.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple

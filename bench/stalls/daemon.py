@@ -3,8 +3,6 @@
 Each SIGUSR1 prints the measurements since the previous signal as one line of JSON.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

@@ -1,7 +1,5 @@
 """An admission webhook for the benchmark. It allows every request, and adds a label as a mutating webhook."""
 
-from __future__ import annotations
-
 import datetime
 import json
 import ssl

@@ -1,7 +1,5 @@
 """Cases in which admission, controllers, the scheduler and kubelets process the largest pods and workloads."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

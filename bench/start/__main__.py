@@ -5,8 +5,6 @@ new directory; this process is its client over HTTPS. It prints the medians, and
 ``bench/results/start.json`` has every round.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -4,8 +4,6 @@
 ``watching`` (1,000 and 10,000 watchers), ``growth`` (to a million keys, restart, memory).
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

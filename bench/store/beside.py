@@ -5,8 +5,6 @@ a round both are measured directly after each other, so that load on the machine
 leader is measured.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import statistics

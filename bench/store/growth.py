@@ -4,8 +4,6 @@
 process, which depends less on other load on the machine than the wall time.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -1,7 +1,5 @@
 """The largest history during ``podium bench reconcile``, beside its limits. Takes that command's arguments."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from unittest.mock import patch

@@ -1,7 +1,5 @@
 """The information about the machine that is stored with each result."""
 
-from __future__ import annotations
-
 import os
 import platform
 from typing import Any

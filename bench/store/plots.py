@@ -1,7 +1,5 @@
 """Draws the results of the store's benchmark from their JSON."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

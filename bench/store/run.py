@@ -4,8 +4,6 @@
 SQLite with fsync, and is called through its mailbox.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -3,8 +3,6 @@
 All members run on this machine and share its disk. Podium's members use TLS with each other, etcd's do not.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -6,8 +6,6 @@ the store's process, so the measurements include the store, the frames and the m
 others read only the frame's revision.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -7,8 +7,6 @@ The room is a topic on the server's node. Each member subscribes an actor on its
 but does not delay the others.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

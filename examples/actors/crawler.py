@@ -3,8 +3,6 @@
 The frontier records the pages seen. The fetchers run at most four requests at once and begin at most 50 per second.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator

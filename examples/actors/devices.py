@@ -4,8 +4,6 @@ Each device has an actor, which collects its readings and uploads them together.
 adds a reading, and ``GET /devices/NAME/next`` waits for the next one.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 

@@ -4,8 +4,6 @@ Clients send one number a line over TCP, and a slow actor adds them up. At SIGTE
 numbers that it has confirmed, and prints their sum. Spans are printed; a real service would export them with OTLP.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import logging

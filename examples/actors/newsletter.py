@@ -4,8 +4,6 @@ Each mail is a job. A provider that fails now and then is asked again later, nev
 program is stopped at once; its second run continues with the mails that are left.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import tempfile

@@ -4,8 +4,6 @@ Parsers in worker processes read the pieces of the log, and one actor adds up wh
 a process is killed, its pieces are read again by another one. The sums are stored, and know which pieces they contain.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -4,8 +4,6 @@ Each worker process is a node. The workers run there, but are supervised, named 
 router can distribute jobs among them. One process is killed during the run, and its jobs are repeated.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

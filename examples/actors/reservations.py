@@ -6,8 +6,6 @@ Each show is an actor that holds reservations. A reservation expires unless it i
 request, and if a process is killed, the others continue with its shows and their reminders.
 """
 
-from __future__ import annotations
-
 import os
 import uuid
 from collections.abc import AsyncIterator

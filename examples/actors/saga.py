@@ -5,8 +5,6 @@ undone in reverse. The services crash at random and are restarted. As each step 
 simply repeats its requests, and nothing is lost or charged twice.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The actor that ``examples.actors.processes`` places in worker processes, which import it from this module."""
 
-from __future__ import annotations
-
 import os
 
 from actors import Actor, Ask

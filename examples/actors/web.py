@@ -6,8 +6,6 @@ SQLite file, so that no item that a visitor was told of is lost, whatever ends t
 websocket is an actor, too, which shows the cart whenever it changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from collections.abc import AsyncIterator

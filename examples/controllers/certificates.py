@@ -3,8 +3,6 @@
 Runs in the daemon by an entry point, outside with ``podium controller certificates:Certificates``, and in a test.
 """
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A Database is a StatefulSet and a Service. Before it is deleted, a backup Job has to succeed."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """An autoscaler for a custom metric: one worker for every ten waiting jobs."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

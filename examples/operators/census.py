@@ -1,7 +1,5 @@
 """With ``kr8s``: lists the running pods of each node, and the failing pods with the reason and their last log lines."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -3,8 +3,6 @@
 Outside of tests kopf needs a server that the cluster reaches: ``settings.admission.server``.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import kopf

@@ -3,8 +3,6 @@
 ``once`` copies them once, ``keep`` until it is cancelled. Both write the copies by server-side apply.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from lightkube import AsyncClient

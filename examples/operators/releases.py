@@ -1,7 +1,5 @@
 """With the ``kubernetes`` package: deploys an image, waits for the rollout, and rolls back if it fails."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

@@ -6,8 +6,6 @@ finalizer), sub-handlers, an index, a daemon, a timer, temporary and permanent e
 Outside of tests: ``kopf run --all-namespaces examples/operators/sites.py``.
 """
 
-from __future__ import annotations
-
 import asyncio
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests of ``census.py``, on the event loop of the test."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests of ``limits.py``: kopf registers its webhooks itself, and the cluster calls them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

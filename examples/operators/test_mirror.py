@@ -1,7 +1,5 @@
 """Tests of ``mirror.py``, on the event loop of the test."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Tests of ``releases.py``: a synchronous client, with the cluster in another thread."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

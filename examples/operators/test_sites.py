@@ -1,7 +1,5 @@
 """Tests of ``sites.py`` against a whole cluster over HTTPS: one operator for all tests, a namespace for each."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable, Coroutine, Iterator

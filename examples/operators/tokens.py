@@ -5,8 +5,6 @@ A timer renews the Secret, a finalizer revokes it, and an admission webhook refu
 Outside of tests: ``kopf run --all-namespaces examples/operators/tokens.py``, with ``settings.admission.server``.
 """
 
-from __future__ import annotations
-
 import logging
 from datetime import UTC, datetime, timedelta
 from typing import Any

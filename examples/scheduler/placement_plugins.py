@@ -3,8 +3,6 @@
 ``pip install ./examples/scheduler`` adds them to every profile. ``podium.yaml`` sets the score's argument and weight.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

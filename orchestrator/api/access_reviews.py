@@ -1,7 +1,5 @@
 """Validation of SubjectAccessReviews, including the local ones and those about the caller."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object

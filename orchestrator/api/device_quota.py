@@ -4,8 +4,6 @@ A pod can get a device through a claim, or through either extended resource of t
 against all three limits, so that no way of asking avoids a quota.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from orchestrator.api.groups.devices.allocation import (

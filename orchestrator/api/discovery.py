@@ -4,8 +4,6 @@ Every document is made from a list of resources, so custom and aggregated ones n
 should cache the documents: they change only with a definition.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

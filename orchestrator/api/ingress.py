@@ -3,8 +3,6 @@
 The API server's warnings, the router and ``podium why`` all use these rules.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Warnings that several kinds share: deprecated node labels and IPv6 addresses in an unusual form."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from ipaddress import ip_address, ip_network

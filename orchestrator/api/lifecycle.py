@@ -1,7 +1,5 @@
 """The versions of Kubernetes in which each API exists, read from ``generated/*/apis.json``."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Decides whether the load balancer of a Service is Podium's."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 
 OWN_MANAGERS = ("kube-controller-manager", "before-first-apply")

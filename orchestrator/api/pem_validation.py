@@ -1,7 +1,5 @@
 """Validation of fields that hold certificates in PEM format."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """The requests and limits of a whole pod. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import product

@@ -1,7 +1,5 @@
 """Whether the scopes of a ResourceQuota include an object: pods and claims have scopes, other kinds have none. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from orchestrator.api.pod.qos import qos_class

@@ -3,8 +3,6 @@
 Admission and the quota controller both use this module: a recount that disagreed with admission would undo its charges.
 """
 
-from __future__ import annotations
-
 from orchestrator.api.groups.devices.allocation import compute_device_quota_usage
 from orchestrator.api.pod_totals import include_actual_resources, sum_pod_resources
 from orchestrator.apimachinery.encoded import Object

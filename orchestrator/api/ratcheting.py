@@ -4,8 +4,6 @@ A rule that a released version did not enforce passes its errors through ``ratch
 rule for new objects and changed fields, and tolerates the violations that a stored object already has.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 The code that makes a decision also builds its reason, and ``podium why`` reports that reason.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -1,7 +1,5 @@
 """The progress of a rollout, with kubectl's messages. Pure."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 Object = dict[str, Any]

@@ -1,7 +1,5 @@
 """Finds the rules of a kind: those in the module of its group, or generic ones."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from importlib import import_module
 from importlib.util import find_spec

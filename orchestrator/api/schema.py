@@ -5,8 +5,6 @@
 the same code.
 """
 
-from __future__ import annotations
-
 import copy
 import gzip
 from collections.abc import Callable, Mapping

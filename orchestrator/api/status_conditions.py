@@ -1,7 +1,5 @@
 """Validation of ``status.conditions`` in kinds that use the common type ``Condition`` of ``meta/v1``."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

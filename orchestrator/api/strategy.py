@@ -6,8 +6,6 @@ admission, setting of name, uid and creationTimestamp, ``prepare_*`` (create, up
 and must not be changed; the new one may contain parts of it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Cells of table rows that several kinds share, and a short notation for columns."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

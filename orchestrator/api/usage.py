@@ -1,7 +1,5 @@
 """Resource usage of pods and nodes, and its objects in ``metrics.k8s.io``. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 

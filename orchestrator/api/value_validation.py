@@ -1,7 +1,5 @@
 """Turns the checks of single values into field errors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any
 

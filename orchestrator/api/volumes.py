@@ -1,7 +1,5 @@
 """The annotations and fields through which the scheduler, the volume controller, provisioners and nodes coordinate."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Validation of IP addresses and networks, strict as since Kubernetes 1.36 (KEP-4858)."""
 
-from __future__ import annotations
-
 import re
 from ipaddress import (
     IPv4Address,

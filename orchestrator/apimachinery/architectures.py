@@ -1,7 +1,5 @@
 """The names that Kubernetes and container images use for kinds of processors."""
 
-from __future__ import annotations
-
 _NAMES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 

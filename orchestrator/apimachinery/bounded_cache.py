@@ -5,8 +5,6 @@ size, and the cache starts again empty when the reserve is used up. So usual ent
 holds at most ``2 * entries * entry_bytes`` and one further entry. Sizes are those of the text, not of decoded objects.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable
 from functools import lru_cache, wraps

@@ -1,7 +1,5 @@
 """Reads the status conditions of objects, and builds new lists of conditions. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

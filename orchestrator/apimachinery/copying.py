@@ -1,7 +1,5 @@
 """Copy-on-write for objects: the changed copy shares all unchanged parts with the original."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The fields in which two versions of an object differ, as lines of text. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice, zip_longest
 from typing import Any

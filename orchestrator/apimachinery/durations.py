@@ -1,7 +1,5 @@
 """The parser of durations in Go's format, such as ``1h30m``, ``500us`` or ``-.5s``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

@@ -5,8 +5,6 @@ the previous revision. ``resourceVersion`` is known only after the commit. It is
 it is stored beside the parts and added when the object is decoded.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

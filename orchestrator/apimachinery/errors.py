@@ -3,8 +3,6 @@
 ``resource`` is always the plural name. As upstream, only ``invalid`` takes the kind instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

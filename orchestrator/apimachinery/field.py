@@ -1,7 +1,5 @@
 """Field paths and validation errors, with the texts of Kubernetes' ``field`` package."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Sequence
 from enum import StrEnum

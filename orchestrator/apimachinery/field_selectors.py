@@ -1,7 +1,5 @@
 """Parses and matches field selectors such as ``status.phase!=Failed``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from functools import lru_cache

@@ -3,8 +3,6 @@
 Decoding a message creates new bytes objects. Code that keeps a part for long replaces it with an equal, recent one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache

@@ -5,8 +5,6 @@ A template is text with expressions in braces. Supported: fields, ``[0]``, ``[-1
 "JSONPath Support".
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator, Sequence

@@ -4,8 +4,6 @@
 Both return exact results, in the order in which the items were first added. An item is any hashable value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping
 from itertools import count, product
 

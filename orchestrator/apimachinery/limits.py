@@ -3,8 +3,6 @@
 The limits also bound each single call of a C library, such as the JSON parser, during which no other thread runs.
 """
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 import msgspec

@@ -1,7 +1,5 @@
 """ObjectMeta: its validation at create and update, generated names, and accessors for owners and generation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, Protocol
 

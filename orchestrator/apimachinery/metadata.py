@@ -1,7 +1,5 @@
 """Decodes metadata without ``managedFields``, which take most of its bytes and are needed by few writes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, TypedDict
 

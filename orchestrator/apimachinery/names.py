@@ -3,8 +3,6 @@
 Results are cached, because names and label keys repeat often. Callers must not change the returned list.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Node selector terms, as in required node affinity and in the affinity of PersistentVolumes. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Resource quantities such as ``500m``, ``1Gi`` and ``1e3``, as exact integers of billionths and an output format."""
 
-from __future__ import annotations
-
 import re
 from enum import IntEnum
 from typing import Any

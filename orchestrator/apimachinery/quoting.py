@@ -1,7 +1,5 @@
 """Quotes strings like Go's ``%q`` and Go's JSON encoder, and shortens quotations of a body."""
 
-from __future__ import annotations
-
 MAX_QUOTED_BYTES = 30
 """The most bytes of a request body that an error quotes, as upstream. Errors reach logs, and bodies hold secrets."""
 

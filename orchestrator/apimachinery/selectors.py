@@ -1,7 +1,5 @@
 """Label selectors: parses them from text and from ``metav1.LabelSelector``, and matches labels."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The type information that patches and server-side apply need. The types of ``orchestrator.api.schema`` provide it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Protocol
 

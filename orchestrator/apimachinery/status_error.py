@@ -3,8 +3,6 @@
 It is separate from ``errors``, which builds the responses, because the command line must start without that import.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 

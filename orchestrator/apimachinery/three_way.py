@@ -3,8 +3,6 @@
 Objects merge by key, lists of named objects by name, other lists by item, and strings by line.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from difflib import SequenceMatcher

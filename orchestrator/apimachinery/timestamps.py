@@ -1,7 +1,5 @@
 """Formats and parses Kubernetes' timestamps and durations. Times are Unix seconds, passed in by the caller."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 

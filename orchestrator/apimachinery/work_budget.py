@@ -6,8 +6,6 @@ again in a thread, where there is no budget (``apiserver.offloading``). Estimate
 input always takes the same path.
 """
 
-from __future__ import annotations
-
 from contextvars import ContextVar
 
 LOOP_MICROSECONDS = 20_000

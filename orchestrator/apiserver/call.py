@@ -1,7 +1,5 @@
 """A request together with its resource (``Call``), and helpers that build the responses of handlers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

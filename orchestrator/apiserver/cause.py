@@ -1,7 +1,5 @@
 """The cause of a change, which the store keeps beside its revision."""
 
-from __future__ import annotations
-
 import msgspec
 
 from actors import Trace

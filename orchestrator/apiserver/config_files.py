@@ -1,7 +1,5 @@
 """Reads the configuration files of the API server, such as an audit policy: one typed YAML document each."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Settings named after the flags of kube-apiserver, without the leading dashes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass

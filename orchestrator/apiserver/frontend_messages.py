@@ -1,7 +1,5 @@
 """Messages from ``HttpServer`` to the API server other than API requests, such as authentication and discovery."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Go's names for JSON types, for error messages that match those of its JSON decoder. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 TYPE_META = (

@@ -1,7 +1,5 @@
 """The handlers of requests that write no object of their own: reads, reviews, tokens, evictions, whole collections."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 
 from orchestrator.api.custom.definition import CustomResource

@@ -4,8 +4,6 @@ Resources of two groups can share their stored objects, such as events in ``even
 this module maps them to the same keys.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 CORE = "core"

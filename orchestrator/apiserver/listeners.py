@@ -1,8 +1,6 @@
 """Passes changes of mirrored objects to RBAC, to the allocator of Service addresses, and to the catalog of custom
 kinds."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Field ownership: updates ``metadata.managedFields`` at every write."""
 
-from __future__ import annotations
-
 import json
 
 from orchestrator.api.custom.catalog import ResourceCatalog

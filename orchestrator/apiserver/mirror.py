@@ -4,8 +4,6 @@ Reading them needs no request to the store. The API server also adds its own wri
 request can use a namespace that the previous request created.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 
 from orchestrator.apimachinery.encoded import Object, decode_parts

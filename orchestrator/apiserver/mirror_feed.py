@@ -4,8 +4,6 @@ A server that shares the store with the servers of worker processes uses ``Stamp
 ``PrefixFeed``. The server's actor passes the frames of the watches on to its feed.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable

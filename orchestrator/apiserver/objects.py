@@ -1,7 +1,5 @@
 """Decoding of request bodies into objects: types, unknown fields, defaults, names."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.codec.type_check import check_and_prune

@@ -7,8 +7,6 @@ loop no turn, so the input of such a call is one object (``apimachinery.limits``
 In simulated time there are no threads: the work runs on the loop and takes no time, so a run can be repeated.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import traceback

@@ -3,8 +3,6 @@
 ``aiohttp`` is imported with the first call, because most clusters have no such services.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Callable, Mapping

@@ -3,8 +3,6 @@
 An invalid file is reported, and the last valid configuration stays in force.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING

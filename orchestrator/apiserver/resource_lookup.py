@@ -1,7 +1,5 @@
 """Which resource a request names."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.discovery import build_api_resource_list

@@ -3,8 +3,6 @@
 All events written within a minute share a lease, so that many events do not need many leases.
 """
 
-from __future__ import annotations
-
 from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.store.protocol import Change

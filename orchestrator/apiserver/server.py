@@ -4,8 +4,6 @@ Its only state is a mirror of the kinds that decide about requests, fed by watch
 ``ApiRequest`` and ``BatchRequest`` (``orchestrator.client.protocol``); watches are served by the store itself.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Client of the store actor. Raises ``StatusError`` for everything that the store refuses."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """UIDs of objects."""
 
-from __future__ import annotations
-
 import random
 
 _VERSION_BITS = 4 << 76 | 2 << 62

@@ -3,8 +3,6 @@
 Events are stored as ``v1``, autoscalers as ``autoscaling/v2``; other built-in kinds as ``v1``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cache

@@ -1,7 +1,5 @@
 """An external webhook that answers reviews. A kubeconfig gives its URL, its CA and this server's credentials."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Mapping
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The API server of a worker process, which serves only the components of that process."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors import ActorError, Down, Exit, Ref

@@ -1,7 +1,5 @@
 """What is measured: the size of the cluster, the number of pods, and the scenario."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 SCENARIOS = ("ready", "rolling", "scale", "failure", "churn", "standing", "services")

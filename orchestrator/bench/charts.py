@@ -1,7 +1,5 @@
 """SVG charts, tables and the page around them, for HTML reports that need no scripts and no other files."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from html import escape

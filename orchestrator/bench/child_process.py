@@ -3,8 +3,6 @@
 Threads wait for the process, because the selector event loop of Windows supports no subprocesses.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

@@ -6,8 +6,6 @@ cluster's process reads its counters. A document with ``need`` asks for what onl
 nodes fail. A document with ``error`` ends the benchmark.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import json

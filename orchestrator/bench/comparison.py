@@ -10,8 +10,6 @@ The test is applied after every ``PAIRS_PER_LOOK`` pairs, so that a clear case e
 of ``FALSE_ALARM_RATE`` (Bonferroni's correction).
 """
 
-from __future__ import annotations
-
 import math
 import random
 import statistics

@@ -4,8 +4,6 @@ Sampling distorts the proportions far less than tracing every call. The garbage 
 because it would otherwise be charged to whatever function allocates at that moment.
 """
 
-from __future__ import annotations
-
 import gc
 import time
 from collections import Counter

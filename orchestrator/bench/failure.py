@@ -1,7 +1,5 @@
 """The error that ends a benchmark, and a task group that raises it unwrapped."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

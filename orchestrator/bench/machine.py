@@ -1,7 +1,5 @@
 """The facts about this machine that every report includes."""
 
-from __future__ import annotations
-
 import os
 import platform
 from typing import Any

@@ -4,8 +4,6 @@ The cluster is configured as the daemon's: a log on disk with fsync, HTTPS, RBAC
 scheduler and events. Its client is another process (``client_process``).
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import time

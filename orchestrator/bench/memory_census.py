@@ -9,8 +9,6 @@ Sizes are those of ``sys.getsizeof``, rounded up to the 16 bytes of the allocato
 is the interpreter, code, memory of C libraries and free memory.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 from collections import Counter

@@ -1,7 +1,5 @@
 """The objects that the benchmark applies. A running pod takes about 2.8 KB, as in a small service."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 
 LOST_NODE_TOLERATION_SECONDS = 5

@@ -3,8 +3,6 @@
 Under any load a pod must be seen unbound, then bound to one node, then Ready, at three increasing revisions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Checks the final state: reads the objects from the API and counts them independently of the controllers."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 
 from orchestrator.apimachinery.encoded import Object

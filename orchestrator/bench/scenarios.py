@@ -1,7 +1,5 @@
 """The phases of a round: create all pods until they are Ready, run the scenario, delete all pods."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,7 +1,5 @@
 """Runs the cluster of a benchmark as the daemon would: with HTTPS, a log on disk and the memory housekeeper."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import AsyncIterator

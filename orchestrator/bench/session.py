@@ -1,7 +1,5 @@
 """The measuring client of the benchmark: it watches every pod, times requests, and talks to the cluster's process."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import sys

@@ -1,7 +1,5 @@
 """Starts a daemon in the background and waits until it answers."""
 
-from __future__ import annotations
-
 import json
 import os
 import select

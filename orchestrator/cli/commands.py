@@ -1,7 +1,5 @@
 """Every command of ``podium``, in the order in which ``podium help`` lists them after ``FIRST_COMMANDS``."""
 
-from __future__ import annotations
-
 import argparse
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """``podium controller``: run your own controllers against any cluster, in the foreground."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import contextlib

@@ -1,7 +1,5 @@
 """``podium up --demo``: applies a manifest, waits until its Deployments are ready and its NodePorts answer."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 import urllib.error

@@ -1,7 +1,5 @@
 """``podium down``: stop the daemon and, without ``--keep-containers``, its containers."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

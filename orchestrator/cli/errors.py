@@ -1,7 +1,5 @@
 """The errors of commands. An error is one line that also says what to do next."""
 
-from __future__ import annotations
-
 import sys
 
 

@@ -3,8 +3,6 @@
 These paths start at the configuration file. Earlier releases started them at the working directory.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from functools import cache

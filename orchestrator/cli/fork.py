@@ -4,8 +4,6 @@ The copy is of now, of an earlier time, or of a snapshot file (``podium store sn
 The copy is in memory, with simulated nodes and containers, and in virtual time. The cluster itself is only read.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import gc

@@ -1,7 +1,5 @@
 """Commands that messages suggest, so that they can be pasted into a shell."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """``podium join``: run a node of a cluster whose control plane is on another machine."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import time

@@ -1,7 +1,5 @@
 """Interprets the options of ``podium join`` that nodes and members have in common."""
 
-from __future__ import annotations
-
 import argparse
 import socket
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """``podium status`` on a machine whose node has joined a cluster of another machine."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 from typing import Any

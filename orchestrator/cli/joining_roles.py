@@ -1,7 +1,5 @@
 """The permissions of nodes on other machines, which ``podium token create`` adds to a cluster. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.client.nodes.joining import CONTROL_PLANE_GROUP, JOINING_GROUP, MEMBERS_PATH

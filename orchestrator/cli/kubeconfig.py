@@ -1,7 +1,5 @@
 """``podium kubeconfig``: print the cluster's kubeconfig, or merge it into kubectl's."""
 
-from __future__ import annotations
-
 import argparse
 import os
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What only kubectl can do, and the kubectl command that does it on the same cluster."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Sequence

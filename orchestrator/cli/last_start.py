@@ -1,7 +1,5 @@
 """The options with which a cluster was last started, so that ``podium up`` without any starts the same cluster."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """The entry point of ``podium``: runs one command and prints its error, if any, as one line."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import gc

@@ -1,7 +1,5 @@
 """Parses the arguments of a command. A command that talks to a cluster also takes kubectl's spellings of flags."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``podium reset``: delete a cluster's data. Refuses while the daemon runs, and deletes only Podium's own files."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

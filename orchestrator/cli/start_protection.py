@@ -1,7 +1,5 @@
 """Refuses a start that would lose a setting on which the cluster's data or its access control depends."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``podium status``: the health of the cluster on this machine, by component or by actor."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Formats the output of ``podium status``: a summary, the components and problems, or also all actors. Pure."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """What ``podium status`` says about a data directory whose daemon does not serve."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.cli.hints import format_podium_command

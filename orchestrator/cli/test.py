@@ -5,8 +5,6 @@ busy machine the command waits. A cluster with real containers, or with settings
 a temporary data directory.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

@@ -4,8 +4,6 @@ A token is a Secret of the type ``bootstrap.kubernetes.io/token``, as kubeadm's.
 permissions that joining nodes need.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import secrets

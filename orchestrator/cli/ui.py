@@ -1,7 +1,5 @@
 """``podium ui``: open the web page, logged in as the user of the kubeconfig."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

@@ -1,7 +1,5 @@
 """``podium up``: starts a cluster in the foreground or background, and prints one line when it is up."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

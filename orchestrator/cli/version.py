@@ -1,7 +1,5 @@
 """``podium version``: the version of the command, and of the server that the other verbs would use."""
 
-from __future__ import annotations
-
 import argparse
 from contextlib import closing
 from pathlib import Path

@@ -15,8 +15,6 @@ A hot path uses ``try``, calls ``report_exception`` from ``except Exception``, a
 ``suspended`` is not empty.
 """
 
-from __future__ import annotations
-
 import asyncio
 import traceback
 from collections.abc import Callable, Container

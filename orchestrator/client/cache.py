@@ -1,7 +1,5 @@
 """The objects of one kind as this process last saw them, with indexes. Each frame of events is applied as a whole."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 

@@ -4,8 +4,6 @@ A thousand kubelets may each write a status or two at the same time, and each wo
 If every write had its own message, the messages would cost more than the writes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 from collections.abc import Iterator

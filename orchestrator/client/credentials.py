@@ -3,8 +3,6 @@
 Every HTTP client of an API server uses this module, including that of the command line, so it does not import aiohttp.
 """
 
-from __future__ import annotations
-
 import ssl
 from base64 import b64encode
 from pathlib import Path

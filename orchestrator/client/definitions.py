@@ -1,7 +1,5 @@
 """What controllers need to know of a CustomResourceDefinition, without its schemas, which make up most of its bytes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import cached_property
 

@@ -7,8 +7,6 @@ Two busy components should lead on different machines. If one candidate holds th
 annotates the second Lease. The holder then stops its child, releases the Lease, and lets the others go first.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Errors of a client, apart from ``StatusError``, which is the API server's own error response."""
 
-from __future__ import annotations
-
 
 class TransportError(Exception):
     """No reply arrived: the server is down, restarting or unreachable. A write may or may not have been applied."""

@@ -4,8 +4,6 @@ A batch becomes individual requests, up to ``MAX_CONCURRENT_REQUESTS`` at a time
 stream and sends the subscriber the same frames as the mailbox transport.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from urllib.parse import urlencode

@@ -4,8 +4,6 @@ Subscribers are notified after the cache shows the change. An informer that is r
 changed meanwhile.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Any

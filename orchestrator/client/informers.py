@@ -5,8 +5,6 @@ The informer of a kind that is known to be empty is dormant: it has no actor and
 the scheduler do not act on later changes of other kinds without that object.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The kinds that components use, each as a constant that tells a request its group, version and resource."""
 
-from __future__ import annotations
-
 from functools import cached_property
 
 import msgspec

@@ -1,7 +1,5 @@
 """The transport within an actor system: requests go to the mailbox of the API server's actor."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable
 
 from actors import AskCycle, AskTimeout, Down, MailboxFull, Ref, Refused

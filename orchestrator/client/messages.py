@@ -1,7 +1,5 @@
 """Messages between informers and their subscribers."""
 
-from __future__ import annotations
-
 from actors import Ask, Tell
 
 

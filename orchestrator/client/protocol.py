@@ -6,8 +6,6 @@ Watches are granted by the API server and served by the store: the subscriber ge
 ``orchestrator.store.protocol.Changes`` frames.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 import msgspec

@@ -5,8 +5,6 @@ Events may be lost by design: a full queue drops the oldest, the rate for each o
 is not repeated. Messages never contain the contents of a Secret: callers name objects, not values.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict, deque
 from collections.abc import Sequence
 from copy import copy

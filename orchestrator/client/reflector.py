@@ -10,8 +10,6 @@ and with changes (``_apply_watch_events``). This is a base class because a separ
 each of thousands of kubelets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable
 from typing import Any, NamedTuple, assert_never
 

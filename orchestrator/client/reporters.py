@@ -3,8 +3,6 @@
 A component that starts again repeats the warnings whose cause lasts, and knows nothing about the others.
 """
 
-from __future__ import annotations
-
 from orchestrator.client.recorder import NORMAL, EventRecorder, InvolvedObject
 
 STARTING = "Starting"

@@ -1,7 +1,5 @@
 """Builds requests: a function for each verb. A request can be sent alone or in a batch."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

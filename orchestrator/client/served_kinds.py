@@ -1,7 +1,5 @@
 """All kinds that the API serves, built in and custom."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Builds MessagePack maps from already encoded maps, without decoding them."""
 
-from __future__ import annotations
-
 import struct
 
 import msgspec

@@ -1,7 +1,5 @@
 """The subscribers to changes of one kind, and for each the keys that it has not been notified of yet."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
 

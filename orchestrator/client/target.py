@@ -1,7 +1,5 @@
 """The address of an object or a collection in the API, and its URL path."""
 
-from __future__ import annotations
-
 from urllib.parse import quote
 
 import msgspec

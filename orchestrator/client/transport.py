@@ -1,7 +1,5 @@
 """The interface of a transport to the API server, which ``mailbox`` and ``https`` implement."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from actors import Ref

@@ -1,7 +1,5 @@
 """A read-only view of one object, shared by a process. Spec and status are decoded on first use."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable
 from sys import intern

@@ -3,8 +3,6 @@
 The queue starts no tasks. Its owner pops keys and reports when the work on each is done.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Any, Protocol

@@ -1,7 +1,5 @@
 """Starts the components that need custom kinds, as soon as those kinds are defined."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 
 from actors import Actor, ChildSpec

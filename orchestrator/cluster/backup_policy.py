@@ -1,7 +1,5 @@
 """The setting ``backup``: where backups go, and when the daemon creates them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Removes what a cluster leaves behind: a killed daemon's containers, processes, memory and network; root's files."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

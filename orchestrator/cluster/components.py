@@ -4,8 +4,6 @@ A worker process has informers of its own, and uses either its own API server or
 components cannot tell the difference.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Remembers recent crashes, to name the actors that keep crashing."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Describes a feature that does not work in a cluster, for ``podium up``, ``status``, ``why`` and ``doctor``."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:  # Commands import this module, and must start without the actor library.

@@ -1,7 +1,5 @@
 """Tells the store which changes are heartbeats of nodes, and whether its disk has room."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -4,8 +4,6 @@ Importing this module is cheap, so that a program under test can start at the sa
 until the cluster accepts them.
 """
 
-from __future__ import annotations
-
 import datetime
 import json
 import socket

@@ -1,7 +1,5 @@
 """Errors that prevent a daemon from starting."""
 
-from __future__ import annotations
-
 
 class ConfigError(Exception):
     """A setting is invalid. ``setting`` is its name; the message says what was expected and found."""

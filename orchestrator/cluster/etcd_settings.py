@@ -1,7 +1,5 @@
 """Reads and writes the section ``etcd`` of the configuration file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The user identities with which components call the API server. RBAC authorizes them like any other user."""
 
-from __future__ import annotations
-
 from orchestrator.client.protocol import Identity
 
 AUTHENTICATED = "system:authenticated"

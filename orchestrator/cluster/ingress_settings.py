@@ -1,7 +1,5 @@
 """Reads and writes the section ``ingress`` of the configuration file."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

@@ -3,8 +3,6 @@
 ``pki.key_directory`` creates and renews the files, and ``renewal`` repeats the check while the cluster runs.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -4,8 +4,6 @@ The monitor only saves work. If its watch ends or the monitor restarts, every do
 kind itself.
 """
 
-from __future__ import annotations
-
 from actors import Actor, ActorError, Down, Ref
 from orchestrator.client.informers import Informers
 from orchestrator.client.served_kinds import list_built_in_kinds

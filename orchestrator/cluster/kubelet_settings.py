@@ -4,8 +4,6 @@ The section applies to all nodes. Its key ``nodes`` holds further settings for e
 with the common ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The mailbox transports through which the components of a process call the API server."""
 
-from __future__ import annotations
-
 from actors import Ref
 from orchestrator.client.coalescer import BatchCoalescer
 from orchestrator.client.mailbox import MailboxTransport

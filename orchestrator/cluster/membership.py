@@ -7,8 +7,6 @@ named ``node-N-1``, ``node-N-2`` and so on: the name says which member runs the 
 the nodes with other names, and those whose machine has joined again under a new number.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import ssl

@@ -4,8 +4,6 @@ Samples are taken on request only. A request that finds no recent sample takes t
 get the rate since the previous one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The labels and directories by which the containers of a cluster are found again. Pure."""
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 

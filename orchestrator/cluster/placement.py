@@ -5,8 +5,6 @@ API server; ``api-server=each`` gives each worker process a further one. Without
 benchmarks choose one when they start.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 

@@ -1,7 +1,5 @@
 """Renews the daemon's certificates while it runs, and passes rotated keys on to the other members."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial

@@ -7,8 +7,6 @@ State is in memory unless ``data_dir`` is set; no HTTPS port is opened unless ``
 ``_start_api`` and ``_start_components`` list the whole tree, and ``cluster.tree`` builds its branches.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Sequence
 from functools import partial

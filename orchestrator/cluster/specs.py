@@ -1,7 +1,5 @@
 """How components start and stop in every process: mailbox sizes, back-off, restart limits and the steps of a stop."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 from typing import Any

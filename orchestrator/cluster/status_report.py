@@ -3,8 +3,6 @@
 Rates are averages since the previous report; in the first one, since the start.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Decides from a cluster's settings which automatic placements are possible."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.cluster.config import ClusterConfig

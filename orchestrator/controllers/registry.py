@@ -3,8 +3,6 @@
 To add a controller, see docs/development/add-a-controller.md.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from types import ModuleType
 from typing import TYPE_CHECKING

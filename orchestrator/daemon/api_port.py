@@ -1,7 +1,5 @@
 """Keeps the API of a cluster on the same port from one start to the next, unless the user asks for another port."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

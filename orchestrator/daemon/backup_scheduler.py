@@ -5,8 +5,6 @@ daemon. The time of the last backup is kept in a file, so a backup that was due 
 for once. The actor compares the wall clock with the schedule every few seconds, which also works if the clock jumps.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import sys

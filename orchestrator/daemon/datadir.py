@@ -1,7 +1,5 @@
 """The data directory of a cluster: what it holds, and the record that a running daemon keeps in it."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -4,8 +4,6 @@ Several clusters can share a key file, and their Secrets are lost with the file.
 data directories, one on each line. A key file without such a list belongs to the user and is never deleted.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

@@ -4,8 +4,6 @@ The actor logs the beginning and the end of each degradation. It also checks the
 written by code that runs outside any actor.
 """
 
-from __future__ import annotations
-
 import stat
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

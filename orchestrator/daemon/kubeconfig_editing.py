@@ -1,7 +1,5 @@
 """Reads and changes a kubeconfig file that kubectl and other commands may change at the same time."""
 
-from __future__ import annotations
-
 import copy
 import fcntl
 import json

@@ -5,8 +5,6 @@ The certificates identify them, and so does an extension with the data directory
 tells apart two clusters that were restored from one backup, and finds the entries of a directory that was deleted.
 """
 
-from __future__ import annotations
-
 import base64
 import copy
 import os

@@ -4,8 +4,6 @@
 ``kubeconfig`` has the same entries, but belongs to the user, who may set a namespace or add contexts there.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import threading

@@ -1,7 +1,5 @@
 """The steps of starting that the daemons of a control plane and of a joined machine have in common."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select

@@ -1,7 +1,5 @@
 """The file ``daemon.log`` and its rotation. A daemon and its worker processes append to the same file."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from itertools import pairwise

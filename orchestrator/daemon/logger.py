@@ -1,7 +1,5 @@
 """Writes the daemon's log, and goes on when nothing can be written, as on a full disk."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

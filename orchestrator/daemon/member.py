@@ -1,7 +1,5 @@
 """The steps of a daemon's start that concern its place in a control plane of several members."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import Callable, Container

@@ -4,8 +4,6 @@ The cluster ``default`` is in the default data directory, and every other cluste
 The directories are the only registry, so a crash cannot leave a name without a cluster.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from pathlib import Path

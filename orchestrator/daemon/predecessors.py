@@ -3,8 +3,6 @@
 They stop by themselves only if they find the new incarnation at the address of a former peer.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 from concurrent.futures import ThreadPoolExecutor

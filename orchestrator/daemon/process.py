@@ -4,8 +4,6 @@ SIGTERM stops the daemon and leaves containers running, for the next start to ad
 stops them too. If the daemon cannot start, it prints one line with the reason and the remedy.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import errno

@@ -1,7 +1,5 @@
 """Progress lines and durations, as the daemon and the commands print them."""
 
-from __future__ import annotations
-
 import time
 
 LINE_SECONDS = 2.0

@@ -1,7 +1,5 @@
 """Ends one run of a daemon's components: for good after a signal, or for a restart while the pods keep running."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import AsyncIterator, Callable

@@ -3,8 +3,6 @@
 The daemon waits here for an engine that starts later than the daemon itself.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 It also refuses a ``podCIDR`` that overlaps the range of a joined node, which only the store knows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Never

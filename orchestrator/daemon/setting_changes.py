@@ -5,8 +5,6 @@ restored backups and for the data of earlier releases. ``service_range_gate`` ch
 ``runtime_choice`` checks ``runtime``.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

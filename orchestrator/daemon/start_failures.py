@@ -1,7 +1,5 @@
 """Turns the exception of a failed start into one line with the cause and the remedy."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ The server asks its peers for their incarnation and authorities before it starts
 connected. It never contacts other addresses, so a backup that is restored elsewhere as a test does not stop it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Collection

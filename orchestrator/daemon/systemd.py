@@ -1,7 +1,5 @@
 """Tells systemd that the daemon is ready, alive or stopping, with the protocol of sd_notify(3)."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import MutableMapping

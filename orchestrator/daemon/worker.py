@@ -1,7 +1,5 @@
 """Sets up a worker process, whose components use its own API server or that of the daemon's process."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Why the API server refuses an object that a controller wants to create: a dry run asks the admission plugins."""
 
-from __future__ import annotations
-
 from orchestrator.api.reason import read_status_reasons
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (

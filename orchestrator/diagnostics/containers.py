@@ -1,7 +1,5 @@
 """Why a container of a pod that has a node does not run or is not ready."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Why a ResourceClaim, or a pod with one, gets no device."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.groups.devices.allocation import allocation_results

@@ -1,7 +1,5 @@
 """The entry point of the package: explains one object of any kind."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

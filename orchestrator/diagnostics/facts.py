@@ -1,7 +1,5 @@
 """The facts that decide what an object without a problem does. Facts that the user may not read are left out."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """The fields of a change that tell a person what happened: without times, ids and the values of Secrets. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.differences import describe_differences

@@ -1,7 +1,5 @@
 """Whether a warning that its component repeats still applies (``client.reporters``)."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import EVENTS

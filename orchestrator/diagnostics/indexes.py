@@ -1,7 +1,5 @@
 """Indexes over listed objects. A survey builds each index once, and shares it between its diagnoses."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Mistakes in the mount of a ConfigMap or a Secret that show only in the error of a runtime or a program."""
 
-from __future__ import annotations
-
 import re
 from posixpath import basename, join, normpath
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Why a node is not ready, or takes no pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.api.reason import format_names

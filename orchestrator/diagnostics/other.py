@@ -1,7 +1,5 @@
 """Kinds whose status says by itself what is wrong: quotas, requests for certificates, and any kind with conditions."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

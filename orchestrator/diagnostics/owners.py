@@ -1,7 +1,5 @@
 """Adapts the advice about a pod to the workload that owns the pod, and to that workload's current template."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Keeps a diagnosis from drawing conclusions from reads that the user may not make."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from orchestrator.api.reason import format_names

@@ -1,7 +1,5 @@
 """Why a pod does not run, is not ready, or ended."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client.kinds import NODES, PODS

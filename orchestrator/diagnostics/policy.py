@@ -1,7 +1,5 @@
 """Why a NetworkPolicy has no effect, and which one keeps all clients from a Service."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.api.reason import format_names

@@ -1,7 +1,5 @@
 """Objects that have no status, and work only if what they name does: role bindings and webhook configurations."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import SERVICEACCOUNTS, SERVICES, Kind
 from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing

@@ -1,7 +1,5 @@
 """The response of ``/podium/v1/chain`` as lines of text. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object

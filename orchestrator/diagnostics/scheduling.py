@@ -1,7 +1,5 @@
 """Why no node takes a pod, from the reasons that the scheduler's plugins give for the current objects."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from orchestrator.api.reason import format_names

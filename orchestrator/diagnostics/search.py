@@ -1,7 +1,5 @@
 """The reads of a diagnosis, and the two ways to perform them."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Generator, Sequence
 from enum import StrEnum
 from typing import Any

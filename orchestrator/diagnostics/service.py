@@ -1,7 +1,5 @@
 """Why a Service or an Ingress leads nowhere."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Collection, Sequence

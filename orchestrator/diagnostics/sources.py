@@ -1,7 +1,5 @@
 """The ConfigMaps and Secrets that a pod needs, compared with those that exist."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """Why a claim has no volume."""
 
-from __future__ import annotations
-
 from orchestrator.api.reason import MAX_LISTED, format_names
 from orchestrator.api.volumes import DEFAULT_CLASS, DEFAULT_CLASS_ANNOTATIONS
 from orchestrator.apimachinery.encoded import Object

@@ -3,8 +3,6 @@
 Only the object that the user asks about is checked. It does not make its namespace or its Service a problem.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from orchestrator.api.reason import format_names

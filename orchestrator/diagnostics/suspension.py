@@ -1,7 +1,5 @@
 """Explains an object on which a component has suspended its work (``client.boundary``)."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client import boundary

@@ -1,7 +1,5 @@
 """Helpers for sentences about objects. Pure."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from typing import Any

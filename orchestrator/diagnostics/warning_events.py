@@ -1,7 +1,5 @@
 """The Warning Events of an object and of the objects behind it, whose causes show in no status."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

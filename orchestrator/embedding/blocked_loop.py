@@ -1,7 +1,5 @@
 """Ends the deadlock of a blocking HTTPS client that is called on the event loop of the cluster that it asks."""
 
-from __future__ import annotations
-
 import selectors
 import socket
 import sys

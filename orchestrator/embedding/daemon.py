@@ -1,7 +1,5 @@
 """The cluster of a daemon that accepts fault injection requests (the setting ``faults``)."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext, suppress
 from functools import cached_property
 from typing import Any

@@ -1,7 +1,5 @@
 """Performs the reads of a diagnosis with the client of an embedded cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, Never, assert_never

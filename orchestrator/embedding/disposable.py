@@ -4,8 +4,6 @@ A cluster with real containers outlives the process that has started it. A small
 its standard input closes, which also happens after SIGKILL, and then runs ``podium down`` and ``podium reset``.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

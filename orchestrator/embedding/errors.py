@@ -1,7 +1,5 @@
 """Mistakes of an embedder. Each message says what was expected and found."""
 
-from __future__ import annotations
-
 
 class NotDeterministic(RuntimeError):
     """A seed was given, but runs on this event loop are not reproducible."""

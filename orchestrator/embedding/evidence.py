@@ -1,7 +1,5 @@
 """Gathers what explains a goal that was not met: the object's pods, the nodes, and the causes of their changes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from actors import ActorError, Ref

@@ -1,7 +1,5 @@
 """The faults as messages. One actor puts them into effect, so a trace of messages shows when each happened."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import assert_never
 

@@ -1,7 +1,5 @@
 """Kubernetes objects with attributes: ``pod.spec.nodeName`` is ``pod["spec"]["nodeName"]``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from yaml.representer import SafeRepresenter

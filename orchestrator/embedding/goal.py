@@ -1,7 +1,5 @@
 """The goals of ``wait``: a condition, a phase, a finished rollout, existence, deletion, or a function. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any

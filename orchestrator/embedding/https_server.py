@@ -1,7 +1,5 @@
 """The HTTPS port of an embedded cluster: its clients are hit by the same faults as the components."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The HTTPS side of an embedded cluster: a free port, and keys of its own."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

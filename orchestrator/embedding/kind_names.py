@@ -1,7 +1,5 @@
 """Names of kinds and objects as in kubectl: ``deployment/web``, ``po``, ``cronjobs.batch``, ``hpa.v2.autoscaling``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import cache
 

@@ -1,7 +1,5 @@
 """The manifests that ``apply`` accepts: YAML text, a file, a folder, dicts, or models of client libraries."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Makes an embedded cluster one member of a control plane of several, which share one replicated log."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

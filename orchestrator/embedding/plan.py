@@ -1,7 +1,5 @@
 """Faults and their times, drawn from a seed. Pure."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Sequence
 

@@ -1,7 +1,5 @@
 """Gives a cluster with real containers what a daemon's start would give it: an engine and a Service range. Blocking."""
 
-from __future__ import annotations
-
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack

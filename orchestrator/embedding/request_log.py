@@ -1,7 +1,5 @@
 """A log of the requests that HTTPS clients sent to a cluster, for tests of these clients."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The runtime that a ``Cluster`` holds: it starts in real or virtual time, and waits until the cluster is usable."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext

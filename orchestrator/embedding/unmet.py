@@ -1,7 +1,5 @@
 """The error of a failed ``wait``: what was missing, why, and the command that repeats the run. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """Changes of one kind as an async iterator, which continues where it was when the server restarts."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import AsyncGenerator

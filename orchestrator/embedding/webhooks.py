@@ -1,7 +1,5 @@
 """What a program on this machine needs to serve admission webhooks: a port, and a certificate with its authority."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import shutil

@@ -1,7 +1,5 @@
 """The class of responses for sessions of aiohttp that read large bodies over TLS."""
 
-from __future__ import annotations
-
 import aiohttp
 from aiohttp.connector import Connection
 

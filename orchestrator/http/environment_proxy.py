@@ -4,8 +4,6 @@ The rules are those of Go, which Kubernetes' components follow. aiohttp's ``trus
 ranges in ``NO_PROXY``, sends requests for localhost to the proxy, and also reads credentials from ``~/.netrc``.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 from collections.abc import Mapping

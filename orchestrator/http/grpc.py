@@ -1,7 +1,5 @@
 """What a proxy needs to know of gRPC."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from urllib.parse import quote
 

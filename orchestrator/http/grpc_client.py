@@ -3,8 +3,6 @@
 Every write to etcd is one call, and the library h2 needs more CPU time for a stream than all the rest of the write.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 import struct

@@ -1,7 +1,5 @@
 """The headers of a forwarded HTTP message. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from multidict import CIMultiDict, CIMultiDictProxy

@@ -4,8 +4,6 @@ Requests of one connection are served in order. A few may wait; then the connect
 that stalls in the middle of a request, or does not read its responses, is disconnected.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import deque

@@ -1,7 +1,5 @@
 """Helpers that the HTTP proxies share for forwarding requests and responses."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A server for HTTP/1.1 by aiohttp and for HTTP/2, on the same port."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Collection

@@ -4,8 +4,6 @@ Headers are compressed with one zlib stream per direction, with a dictionary tha
 section 2.6.10.1). ``WINDOW_UPDATE`` frames let the peer continue to send; the peer's own window is ignored.
 """
 
-from __future__ import annotations
-
 import struct
 import zlib
 from collections.abc import Mapping

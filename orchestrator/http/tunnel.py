@@ -1,7 +1,5 @@
 """Connections that have switched from HTTP to another protocol, such as WebSocket or SPDY: bytes flow both ways."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

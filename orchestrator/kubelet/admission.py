@@ -1,8 +1,6 @@
 """Rejects pods that must not run on the node: for another operating system, an unsafe sysctl, or a host port that
 another pod uses. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from orchestrator.apimachinery.names import normalize_sysctl_name

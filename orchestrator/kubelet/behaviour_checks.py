@@ -1,7 +1,5 @@
 """Warns when a ``Behaviour`` does not do to a container what its author probably expects."""
 
-from __future__ import annotations
-
 import logging
 import warnings
 from collections.abc import Iterator

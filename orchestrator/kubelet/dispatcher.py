@@ -4,8 +4,6 @@ Inline work makes thousands of simulated nodes affordable. If the runtime does I
 handler waits neither for the runtime nor for the API server. The seeded simulation runs both dispatchers.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, ClassVar, Protocol

@@ -1,7 +1,5 @@
 """What all calls of container runtimes, device plugins and CSI drivers through grpclib need."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import sys

@@ -1,7 +1,5 @@
 """What a node with real containers does every few seconds: it evicts pods, updates volumes and collects garbage."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from actors import Context

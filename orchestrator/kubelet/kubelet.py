@@ -7,8 +7,6 @@ All state can be rebuilt from the API server and the runtime: after a restart, t
 running containers and removes orphans.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable
 from contextlib import AsyncExitStack
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """The kubelet of a simulated node that stops managing the pods and the Node status that KWOK Stages control."""
 
-from __future__ import annotations
-
 from collections.abc import Coroutine
 from typing import Any, Protocol
 

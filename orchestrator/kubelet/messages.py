@@ -1,7 +1,5 @@
 """The messages of a kubelet, apart from the frames of its watch."""
 
-from __future__ import annotations
-
 import msgspec
 
 from actors import Ask, Tell

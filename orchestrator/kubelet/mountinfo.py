@@ -1,7 +1,5 @@
 """The mounts of this process, as the kernel lists them. The mounted file systems are not accessed: they may hang."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

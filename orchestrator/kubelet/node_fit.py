@@ -4,8 +4,6 @@ Kubernetes evicts other pods for a critical one that does not fit. Here a critic
 and is rejected only if it would not fit after their eviction either.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping, Sequence
 
 from actors import Clock

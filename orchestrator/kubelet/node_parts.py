@@ -1,7 +1,5 @@
 """What a kubelet passes to the objects that work for it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Handles the API server's requests to a node: usage, sessions, images and volumes. No request changes a pod."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, NamedTuple, assert_never
 
 import msgspec

@@ -1,7 +1,5 @@
 """Reads the pods that are bound to a node into records, and admits or rejects the new pods."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from actors import Clock

@@ -1,7 +1,5 @@
 """Creates the parts of a kubelet that work on pods, and passes each change of a pod to the right part."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """What the owner of a node decides about it. ``cluster.kubelet_settings`` reads it from the configuration file."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Keeps a small record of a node in a file, across restarts of the daemon. Blocking."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -5,8 +5,6 @@ too. ``RUNTIME_INDEPENDENT_FIELDS`` has the fields that work the same on every r
 in a ``RuntimeSupport``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Notices when the machine gains or loses an address, as a laptop does in another network."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Callable

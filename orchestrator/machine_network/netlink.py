@@ -5,8 +5,6 @@ most changes, is too slow for that. Other modules build further requests from ``
 Changes, and dumps of nftables, need CAP_NET_ADMIN.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

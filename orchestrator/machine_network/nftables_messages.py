@@ -3,8 +3,6 @@
 The numbers are those of linux/netfilter/nf_tables.h.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterable, Sequence

@@ -23,8 +23,6 @@ A pod's copy of its own broadcast has no Ethernet header, and so passes. ``netwo
 other copies.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 from ipaddress import IPv4Address, IPv4Network

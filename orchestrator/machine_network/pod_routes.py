@@ -18,8 +18,6 @@ With a rootless engine, nodes and load balancers have loopback addresses. A NAT 
 *aliases* to addresses of the router.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterable, Iterator

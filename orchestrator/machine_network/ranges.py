@@ -4,8 +4,6 @@ Each kind of range has a pool in 10.0.0.0/8, and two small pools for machines th
 networks from 172.16.0.0/16, and 198.19.0.0/16 is reserved for benchmarks (RFC 2544).
 """
 
-from __future__ import annotations
-
 import errno
 import hashlib
 from collections.abc import Callable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Whether the network container is the pods' router. The daemon writes the record, and its processes read it."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from pathlib import Path
 

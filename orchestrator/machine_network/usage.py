@@ -1,7 +1,5 @@
 """Derives the IPv4 networks that this machine uses from its addresses, routes, rules and name servers."""
 
-from __future__ import annotations
-
 import errno
 import re
 import socket

@@ -1,7 +1,5 @@
 """Finds what an update must compute again, so that its cost does not depend on the unchanged objects."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Container, Hashable, Iterable, Mapping
 
 from orchestrator.client.subscription import Keys

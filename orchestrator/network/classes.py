@@ -1,7 +1,5 @@
 """Creates the classes of the built-in routers, which must serve even while admission refuses their writes."""
 
-from __future__ import annotations
-
 from actors import Clock
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.status_error import StatusError

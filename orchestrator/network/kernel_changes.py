@@ -3,8 +3,6 @@
 A look takes a few system calls, whereas a comparison of the rules starts a dozen programs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

@@ -4,8 +4,6 @@ The kernel accepts or refuses a table as a whole, and a routing table is compute
 an update fails, trial runs without effect find the objects at fault, and a fallback takes the place of each of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from itertools import groupby
 from typing import Concatenate, NamedTuple

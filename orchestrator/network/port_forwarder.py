@@ -1,7 +1,5 @@
 """Forwards fixed ports of the machine to ports of its nodes, for the setting ``portMappings``."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, NamedTuple

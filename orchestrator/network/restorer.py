@@ -1,7 +1,5 @@
 """Puts back what another program has removed from the kernel's network, as a reload of the firewall does."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import NamedTuple, Protocol

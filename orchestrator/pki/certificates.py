@@ -6,8 +6,6 @@ Certificates are valid from 1970, so that neither an unset clock nor a clock tha
 ``podium test`` creates its keys before it needs the second.
 """
 
-from __future__ import annotations
-
 import base64
 import datetime
 import ipaddress

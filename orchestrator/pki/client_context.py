@@ -4,8 +4,6 @@
 omits and Go does not require.
 """
 
-from __future__ import annotations
-
 import ssl
 from pathlib import Path
 from typing import Any

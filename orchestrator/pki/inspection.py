@@ -1,7 +1,5 @@
 """Reads certificates, and decides whether a certificate must be renewed."""
 
-from __future__ import annotations
-
 import hashlib
 import ipaddress
 import re

@@ -1,7 +1,5 @@
 """Converts keys for PyJWT, which deprecates the keys of ``cryptography`` from version 2.16 on."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

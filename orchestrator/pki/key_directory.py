@@ -5,8 +5,6 @@ fit into such files, which are then copies of its oldest keys. ``inventory.json`
 next check only has to compare a hash while no file has changed and no renewal is due.
 """
 
-from __future__ import annotations
-
 import datetime
 import hashlib
 import os

@@ -7,8 +7,6 @@ receive, so that their credentials outlast the rotation. Finishing the rotation 
 Two keyrings merge to the same result in either order, so members need no coordination to agree on their keys.
 """
 
-from __future__ import annotations
-
 import datetime
 
 import msgspec

@@ -1,7 +1,5 @@
 """Loads a certificate and its key from memory into a TLS context."""
 
-from __future__ import annotations
-
 import ssl
 import tempfile
 from pathlib import Path

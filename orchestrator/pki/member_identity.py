@@ -5,8 +5,6 @@ client purpose. Every release has issued certificates of this form, so members o
 The signer of CertificateSigningRequests refuses to issue any certificate that has this form.
 """
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 The token is a JWT that the certificate's key has signed, with the certificate in its header (RFC 7515, ``x5c``).
 """
 
-from __future__ import annotations
-
 import base64
 import ssl
 

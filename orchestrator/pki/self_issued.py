@@ -4,8 +4,6 @@ If such a certificate has no key identifier, OpenSSL treats it as self-signed an
 Go does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from datetime import UTC, datetime

@@ -3,8 +3,6 @@
 ``cryptography`` is imported inside the functions, as in ``pki.certificates``.
 """
 
-from __future__ import annotations
-
 import base64
 import datetime
 from collections.abc import Callable, Collection

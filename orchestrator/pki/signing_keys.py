@@ -1,7 +1,5 @@
 """What controllers know about the cluster's keys, and how they learn of a rotation."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The clock with which OpenSSL and other processes check certificates."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 

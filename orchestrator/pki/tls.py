@@ -1,7 +1,5 @@
 """TLS contexts of servers, and certificates that exist only in memory and are renewed when they are used."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable
 

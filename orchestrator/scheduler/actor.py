@@ -4,8 +4,6 @@ All its state can be rebuilt from the caches, so it may be killed at any time: p
 still without a node there. The engine is created, and numpy imported, when the first pod needs a node.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 from contextlib import suppress

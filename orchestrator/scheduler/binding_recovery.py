@@ -1,8 +1,6 @@
 """Resolves bindings that got no response. They may have been made, so their pods keep their room until this is
 known."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

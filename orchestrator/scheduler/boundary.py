@@ -4,8 +4,6 @@ The engine keeps the last state that it could read of an object. A pending pod w
 queue until its retry.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

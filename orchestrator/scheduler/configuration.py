@@ -4,8 +4,6 @@ Accepted without effect, because nothing here corresponds to them: ``parallelism
 node is scored), ``leaderElection``, ``clientConnection``, profiling. Extenders are refused: a plugin is a Python class.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

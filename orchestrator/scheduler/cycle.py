@@ -5,8 +5,6 @@ changes is evaluated again: the score of that node, and the domains of cluster-w
 each column gets a random fraction below one, which is added to its integer score.
 """
 
-from __future__ import annotations
-
 import heapq
 import random
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The result of scheduling a pod: a node, or the reasons why none fits, with kube-scheduler's messages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 

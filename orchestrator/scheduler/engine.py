@@ -7,8 +7,6 @@ No method announces what it has done to pods, claims or volumes. The snapshot re
 ``_requeue_for_changes`` derives the events from that record.
 """
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from collections.abc import Callable, Hashable, Iterable, Mapping, Set

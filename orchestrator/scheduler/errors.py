@@ -1,7 +1,5 @@
 """Errors that callers of the scheduler catch."""
 
-from __future__ import annotations
-
 
 class ConfigurationError(Exception):
     """An invalid scheduler configuration. ``field`` is the path of the wrong value; the message says what is wrong."""

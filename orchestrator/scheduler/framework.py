@@ -10,8 +10,6 @@ entry point in the group ``podium.scheduler.plugins`` whose object is a ``Filter
             return np.array([100 if "quiet" in labels else 0 for labels in nodes.labels()])
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

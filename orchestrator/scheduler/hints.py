@@ -4,8 +4,6 @@ Hints are evaluated once for equivalent pods, not for each pod (KEP-4247). In do
 attempt is cheap, but a pod that misses its event waits five minutes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Set
 from dataclasses import dataclass
 from enum import Enum

@@ -3,8 +3,6 @@
 Pods are scheduled and bound in batches. An attempt lasts from the start of its batch until the binding is answered.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The fields of a Node that placement reads, and whether an update changes any of them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any

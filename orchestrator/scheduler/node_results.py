@@ -4,8 +4,6 @@ A node changes with its Node object, its pods, and the volumes and devices that 
 hold everything else on which the table's results depend.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterable
 from typing import Any, NamedTuple, Protocol

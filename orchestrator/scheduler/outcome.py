@@ -1,8 +1,6 @@
 """What the engine asks its caller to do: bind pods, write claims and volumes, report unschedulable pods, evict
 victims."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, NamedTuple
 

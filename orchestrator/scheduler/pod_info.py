@@ -1,7 +1,5 @@
 """The fields of a Pod that the scheduler reads, decoded from a view without decoding the others."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.api.pod_totals import include_actual_resources

@@ -6,8 +6,6 @@ Unschedulable pods are in groups of equivalent pods. In a long queue, an event r
 The next pods follow until one returns to the group, because the rest would fail for the same reason.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 from bisect import bisect_left, insort

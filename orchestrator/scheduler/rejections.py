@@ -1,7 +1,5 @@
 """Why a pod gets no node: the filters and preemption, evaluated on the current objects and asked for their reasons."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 So a decision records nothing, and costs nothing until somebody asks.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field

@@ -4,8 +4,6 @@ Amounts are integers: milli-units for cpu, units (bytes, counts) for everything 
 (sidecar containers) and KEP-2837 (pod-level resources).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -5,8 +5,6 @@ column, the plugins therefore score a whole level (all columns, each with that m
 columns are chosen again and again (packing strategies), many levels of that one column. Later pods reuse the scores.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Everything that placement reads of a pod. Filters and scores treat all pods of one shape alike."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 

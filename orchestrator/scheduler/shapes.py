@@ -1,7 +1,5 @@
 """A cache of shapes, so that pods that placement treats alike share one."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

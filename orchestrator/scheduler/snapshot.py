@@ -4,8 +4,6 @@ A column belongs to a node until the node is removed; later nodes reuse it. Arra
 them to ``size``, the number of columns in use. Amounts are int64, in the units of ``requests``.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping

@@ -4,8 +4,6 @@ SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generato
 fast as ``numpy.random``, whose import takes 3 MB of memory.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The scheduler's requests to the API: bindings, pod statuses, claims and volumes."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from orchestrator.api.volumes import BOUND_BY_CONTROLLER, SELECTED_NODE

@@ -1,7 +1,5 @@
 """Saves the state of a stopped store to a file, and creates a store from such a file."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Sequence
 

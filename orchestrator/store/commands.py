@@ -4,8 +4,6 @@ The encoding is independent of the actor protocol. New fields are only added at 
 version can read a log of an older one. ``at`` is the time in Unix milliseconds at which a member created the command.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.store.protocol import Change, Compare

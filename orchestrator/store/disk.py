@@ -1,7 +1,5 @@
 """How a store spares its disk: which changes need no write of their own, and which a full disk still accepts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 

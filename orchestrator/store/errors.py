@@ -1,7 +1,5 @@
 """The errors of a log. Each message says what was found, what was expected, and what to do."""
 
-from __future__ import annotations
-
 
 class LogError(Exception):
     """A log that cannot be opened, or that failed while open."""

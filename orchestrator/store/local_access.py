@@ -1,7 +1,5 @@
 """Lets the components of one process read an actor's state without a message."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 

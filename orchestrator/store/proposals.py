@@ -1,7 +1,5 @@
 """Converts requests to commands, after the checks that need no state."""
 
-from __future__ import annotations
-
 from actors import Refused
 from orchestrator.store import commands
 from orchestrator.store.commands import (

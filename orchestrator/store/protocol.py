@@ -6,8 +6,6 @@ committed changes: a ``Txn`` uses one, a ``Batch`` one for each change that succ
 change is durable (written with fsync by a quorum).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
 from functools import cached_property

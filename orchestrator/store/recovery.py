@@ -1,7 +1,5 @@
 """Recovers from the permanent loss of a majority: the log of one surviving member becomes a group of one."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from orchestrator.store.log.interface import StoreLog

@@ -1,7 +1,5 @@
 """Converts the results of proposals and lease renewals to replies, or to ``Refused`` errors."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any

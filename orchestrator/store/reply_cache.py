@@ -1,7 +1,5 @@
 """Replies to proposals that may be retried: the same request id gets the same reply and changes nothing."""
 
-from __future__ import annotations
-
 from orchestrator.store.protocol import BatchReply, TxnReply
 
 MAX_CACHED_REPLIES = 4096

@@ -4,8 +4,6 @@ The file consists of magic and version (16 bytes), each chunk after its length a
 bytes), an end mark, and the SHA-256 of everything before. It is read to the end before any of it is used.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterable, Iterator

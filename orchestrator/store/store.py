@@ -6,8 +6,6 @@ any client can see a later one. If the log fails, the actor crashes without ackn
 next incarnation reads the log again. A ``DiskPolicy`` exempts heartbeats from durability.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from functools import partial

@@ -4,8 +4,6 @@ The store stamps a watch's slot with the revision of each change for that watch,
 change. A watcher that has applied the stamped revision therefore knows every change that anybody has seen.
 """
 
-from __future__ import annotations
-
 import mmap
 import os
 import tempfile

@@ -4,8 +4,6 @@ The CLI escapes all text that a command writes to ``sys.stdout`` and ``sys.stder
 bytes through, such as ``logs``, write to the ``buffer`` of these streams.
 """
 
-from __future__ import annotations
-
 import io
 import re
 import sys

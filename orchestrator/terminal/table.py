@@ -1,7 +1,5 @@
 """Aligned text columns, each as wide as its widest cell."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import repeat, zip_longest
 

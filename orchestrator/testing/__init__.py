@@ -13,8 +13,6 @@ In reading order:
 The names here are imported on first use.
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Reads the file of ``--behaviours``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.api.files.syntax import FileSyntaxError, load_yaml_document

@@ -1,7 +1,5 @@
 """The fixture ``beside``: runs the program under test beside its cluster."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal

@@ -1,7 +1,5 @@
 """Implements the fixtures of ``pytest_podium`` for the clients of a cluster: kubeconfigs, ``beside``, ``explore``."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack, contextmanager

@@ -4,8 +4,6 @@ An async test with a cluster runs on the loop of its runner (pytest-asyncio, any
 without such a runner, it runs on a deterministic loop of its own. Other tests get a blocking cluster.
 """
 
-from __future__ import annotations
-
 import gc
 import inspect
 from collections.abc import Generator, Iterator

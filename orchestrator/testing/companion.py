@@ -3,8 +3,6 @@
 Only that thread imports what the cluster needs, so that the command starts at once.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping, MutableMapping
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """The report of a failed test: the state of the cluster, its events, recent changes and their causes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterator
 from itertools import pairwise

@@ -3,8 +3,6 @@
 A report also reaches the controller of pytest-xdist. ``pytest_podium.notices`` collects the reports of a run.
 """
 
-from __future__ import annotations
-
 import warnings
 
 import pytest

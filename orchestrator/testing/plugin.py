@@ -1,7 +1,5 @@
 """Loads the plugin ``pytest_podium`` for ``-p orchestrator.testing.plugin`` and ``pytest_plugins``."""
 
-from __future__ import annotations
-
 import pytest
 
 import pytest_podium

@@ -1,7 +1,5 @@
 """Starts the cluster of a test in the form that the test and its fixtures need, and runs async tests."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import inspect

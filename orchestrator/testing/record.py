@@ -1,7 +1,5 @@
 """Records every message of a run as a line of text. Runs of the same seed give the same lines in any process."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import Callable

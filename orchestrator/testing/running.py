@@ -1,7 +1,5 @@
 """Runs a program reproducibly: the same seed gives the same run."""
 
-from __future__ import annotations
-
 from collections.abc import Coroutine
 from typing import Any
 

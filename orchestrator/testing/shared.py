@@ -1,7 +1,5 @@
 """One cluster for many tests: it runs in its own thread, and each test gets a namespace of its own."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

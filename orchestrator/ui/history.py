@@ -4,8 +4,6 @@
 page; 0: there is none.
 """
 
-from __future__ import annotations
-
 from urllib.parse import unquote
 
 import msgspec

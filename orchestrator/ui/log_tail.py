@@ -1,7 +1,5 @@
 """Reads the end of a container's log for a diagnosis, with the rights of the user who asks."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

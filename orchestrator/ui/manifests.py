@@ -4,8 +4,6 @@ A conversion reads and writes no object. The page passes the JSON to and from th
 holds the JSON as a string, because JavaScript rounds large integers.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The objects that an object refers to by name. The rules of ``podium why`` and of the router judge each reference."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 

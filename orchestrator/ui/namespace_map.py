@@ -3,8 +3,6 @@
 Every read has the permissions of the user. An object that the user may not read gets neither a node nor a link.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import msgspec

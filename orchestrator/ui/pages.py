@@ -1,7 +1,5 @@
 """Serves the files of the web page. They hold no data of the cluster, so they need no login."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 from dataclasses import dataclass

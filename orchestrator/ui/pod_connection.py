@@ -1,7 +1,5 @@
 """Tries a connection to a port of a pod for a diagnosis, with the rights of the user who asks."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from actors import Actor, Ref

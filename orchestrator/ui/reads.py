@@ -1,7 +1,5 @@
 """Performs the reads of a diagnosis by messages to the API server, with the rights of the user who asks."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors import LoopClock, Ref

@@ -1,7 +1,5 @@
 """What ``podium why`` says: the responses of ``/podium/v1/why``, ``/podium/v1/chain`` and ``/podium/v1/problems``."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any
 

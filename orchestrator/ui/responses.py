@@ -1,7 +1,5 @@
 """Responses to the requests of the web page."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import orjson

@@ -1,7 +1,5 @@
 """The HTTP requests of the web page that are not part of the Kubernetes API."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING
 

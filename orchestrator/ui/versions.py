@@ -1,7 +1,5 @@
 """The JSON form of an object's past versions, for the history and for diagnoses."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339_micro
 from orchestrator.apiserver.frontend_messages import PastVersion

@@ -1,7 +1,5 @@
 """Actors and messages shared by the tests of the library."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

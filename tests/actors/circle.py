@@ -1,7 +1,5 @@
 """Actors that ask each other in a cycle."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors import Actor, Ask, AskCycle, Ref

@@ -1,7 +1,5 @@
 """A producer of 100,000 tells per second, a consumer that handles a tenth of them, and the fate of each message."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

@@ -4,8 +4,6 @@ Each run of the process continues with the same store. It submits jobs and chang
 standard output what was answered. At the end, all of that must be in the store, and each job must have been done.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import random

@@ -1,7 +1,5 @@
 """Records the events of a simulation run outside of its actors, and checks the invariants."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 

@@ -4,8 +4,6 @@ Each process changes durable actors as fast as it is answered, and notes each an
 them is killed with ``kill -9``, and another takes its place. At the end, each answered change must be in its place.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

@@ -4,8 +4,6 @@ The invariant is that no ask takes effect twice, that all replies to an ask are 
 truth. Only a handler that commits before its end may leave its outcome unknown.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from contextlib import AsyncExitStack

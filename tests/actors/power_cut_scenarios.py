@@ -1,7 +1,5 @@
 """Durable state and jobs in the simulation: several lives of one program, each but the last ended by a power cut."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ The invariant is that every acknowledged reminder takes effect exactly once and 
 letter, without any further message to its key. A reminder whose cancellation was acknowledged has no effect.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The simulation scenario with a second node, on a network that loses, duplicates and delays packets or breaks."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from typing import Any

@@ -4,8 +4,6 @@ Virtual time has no processes, so ``Process`` changes the admission of the local
 invariant is that each job runs once and succeeds at its first attempt, and that no worker outlives its process.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 from actors import Actor, Ask, Exit, JobRules, Jobs, Pool, PoolSize, Refused, System, child

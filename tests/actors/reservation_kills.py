@@ -4,8 +4,6 @@ Two uvicorn processes share an etcd while clients reserve and pay. One process a
 replaced. At the end every reminder must fire without a request, and every acknowledged change must be there.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import itertools

@@ -1,7 +1,5 @@
 """The scenarios of the simulation. They run concurrently on one system and report broken guarantees to the ledger."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The state that the scenarios of one simulation run share."""
 
-from __future__ import annotations
-
 import random
 
 from actors import Backoff, System

@@ -4,8 +4,6 @@ The invariant is that every accepted message and job is handled or reported as a
 that actors see only their own context variables, that cancelled timers stay silent, and that every ``stop`` completes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections import Counter

@@ -1,7 +1,5 @@
 """Keys in the simulation that several systems share: the systems lose the store, each other, and their actors."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from contextlib import AsyncExitStack

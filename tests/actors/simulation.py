@@ -8,8 +8,6 @@ lossy link, a second node, a service with idle keys, timers and jobs that is dra
 systems, retried asks with IDs, streamed replies, and a pool whose process is replaced.
 """
 
-from __future__ import annotations
-
 import asyncio
 
 import structlog

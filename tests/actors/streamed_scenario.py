@@ -4,8 +4,6 @@ The invariant is that a reader gets a prefix of the items, and all of them unles
 within its window, and in the end no iterator and no ask is open.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack

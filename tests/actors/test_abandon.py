@@ -1,7 +1,5 @@
 """Work that ends when its asker has left, wherever the actor runs."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from typing import Any

@@ -1,7 +1,5 @@
 """The library without the rest of Podium: the distribution ``podium-actors`` of ``actors/pyproject.toml``."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Keyword arguments reach constructors, and ``spawn`` finds wrong arguments for actors that are created later."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

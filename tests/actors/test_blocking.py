@@ -1,7 +1,5 @@
 """Blocking pools with threads and processes, and the watchdog."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

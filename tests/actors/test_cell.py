@@ -1,7 +1,5 @@
 """The life-cycle states of an actor."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

@@ -1,7 +1,5 @@
 """Jumps of the wall clock are reported, and earlier timestamps are corrected."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors.clock_jumps import ClockJumpMonitor

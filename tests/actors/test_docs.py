@@ -1,7 +1,5 @@
 """Runs every code block of the library's manual, in order and in one namespace for each page."""
 
-from __future__ import annotations
-
 import ast
 import asyncio
 import re

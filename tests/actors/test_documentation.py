@@ -1,7 +1,5 @@
 """Every public name has a docstring, types, and existing classes in its "Raises" sentences."""
 
-from __future__ import annotations
-
 import builtins
 import importlib
 import inspect

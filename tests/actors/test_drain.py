@@ -1,7 +1,5 @@
 """A stop that lets actors finish their work, signals, and askers of a system that stops."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from typing import Any

@@ -1,7 +1,5 @@
 """How an application learns that an actor has ended for good."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

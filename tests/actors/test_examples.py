@@ -1,7 +1,5 @@
 """The programs in examples/actors run and print the expected output."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

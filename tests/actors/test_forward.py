@@ -1,7 +1,5 @@
 """Forwarding: priority, room in the next mailbox, and what happens to messages that it does not take."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Work for askers that no longer wait, and actors that are busy for one that does."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Coroutine, Iterable

@@ -1,7 +1,5 @@
 """Process groups."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

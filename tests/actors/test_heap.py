@@ -1,7 +1,5 @@
 """The memory of a drained mailbox is reused instead of being returned to the kernel."""
 
-from __future__ import annotations
-
 import platform
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The library runs with uvloop, FastAPI and aiohttp; all other tests run under pytest-asyncio."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A key that has work is not idle."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

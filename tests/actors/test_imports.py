@@ -1,7 +1,5 @@
 """Import cycles between the library's modules are limited to the groups listed here. Imports for types count too."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from pathlib import Path

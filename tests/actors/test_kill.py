@@ -1,7 +1,5 @@
 """A process that is killed loses nothing that was answered, and no job."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 

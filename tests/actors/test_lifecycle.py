@@ -1,7 +1,5 @@
 """Starting, crashing and stopping, including misbehaving handlers and hooks."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from typing import Any

@@ -1,7 +1,5 @@
 """Linked instances end together."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The library's log goes to ``logging``, or to structlog where the application has configured it."""
 
-from __future__ import annotations
-
 import logging
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The deterministic loop."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """State machines."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar

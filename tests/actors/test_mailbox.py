@@ -1,7 +1,5 @@
 """Capacity, overflow policies, priorities and dead letters."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Metrics, logs and the tree of a running system."""
 
-from __future__ import annotations
-
 import asyncio
 from threading import get_ident
 from typing import Any

@@ -1,7 +1,5 @@
 """Registered names."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Asks whose receiver runs within the asking task, without a turn of the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

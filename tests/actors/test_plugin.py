@@ -1,7 +1,5 @@
 """The pytest plugin, as used by another project."""
 
-from __future__ import annotations
-
 import pytest
 
 pytest_plugins = ["pytester"]

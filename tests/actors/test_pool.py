@@ -1,7 +1,5 @@
 """Worker pools."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Probes."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors import Down, System

@@ -1,7 +1,5 @@
 """Asks and their possible failures."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

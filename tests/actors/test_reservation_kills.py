@@ -1,7 +1,5 @@
 """The example service with reminders survives the loss of its processes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Consistent hashing."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors._core.ring import HashRing

@@ -1,7 +1,5 @@
 """Routers."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """Every numbered sentence of docs/reference/actor-semantics.md is cited by a test."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

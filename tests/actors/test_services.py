@@ -1,7 +1,5 @@
 """The example services, in virtual time unless they need sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import signal

@@ -1,7 +1,5 @@
 """The last field of a shared message is not copied locally, and is included when the message leaves the system."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

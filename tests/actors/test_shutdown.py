@@ -1,7 +1,5 @@
 """A stop completes the ``stop`` hooks of all actors, however many there are and whoever is cancelled."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

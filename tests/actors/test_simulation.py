@@ -1,7 +1,5 @@
 """The library keeps its guarantees under many seeded orders of callbacks."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.actors.ledger import Ledger, Violation, check_ledger

@@ -1,7 +1,5 @@
 """With a consumer ten times slower than its producer, memory stays constant and no message is unaccounted for."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors import Mailbox, drop_newest, drop_oldest, fail, keep_latest

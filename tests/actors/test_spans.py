@@ -1,7 +1,5 @@
 """W3C trace context in frames, and OpenTelemetry spans."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Streams with credit."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

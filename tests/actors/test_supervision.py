@@ -1,7 +1,5 @@
 """Supervision: which actors are restarted, when and how often, and what escalates."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Names, paths, timers and statistics of a system."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Cycles of asks that a handler makes through other tasks, and asks without a timeout."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

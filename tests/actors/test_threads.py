@@ -1,7 +1,5 @@
 """Messages sent from other threads than the system's."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Timers: their cancellation, their messages in full mailboxes, and messages that do not count as activity."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Publish and subscribe."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

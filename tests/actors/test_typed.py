@@ -1,7 +1,5 @@
 """Strict mypy accepts correct use of the API and reports exactly the marked mistakes."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from pathlib import Path

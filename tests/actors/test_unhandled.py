@@ -1,7 +1,5 @@
 """Messages for which their receiver has no case, and those that nobody could decode."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any
 

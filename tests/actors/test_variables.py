@@ -1,7 +1,5 @@
 """The context variables of an actor, and the task of its ``start`` and ``stop``."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """Handlers run one at a time and share the event loop fairly; later replies."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

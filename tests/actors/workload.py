@@ -1,7 +1,5 @@
 """The actors of the simulation."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

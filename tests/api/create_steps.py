@@ -1,7 +1,5 @@
 """The steps of a create that use the rules of a kind: decode, default, track fields, prepare, validate."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.codec.type_check import check_and_prune

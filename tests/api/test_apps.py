@@ -1,7 +1,5 @@
 """Validation of workloads, in cases without a recorded answer of Kubernetes."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.groups.apps import set_stateful_set_defaults, validate_stateful_set

@@ -1,7 +1,5 @@
 """Validation of restart policies and rules of containers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

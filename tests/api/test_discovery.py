@@ -1,7 +1,5 @@
 """The discovery documents, as clients read them."""
 
-from __future__ import annotations
-
 from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.discovery import (
     build_aggregated_discovery,

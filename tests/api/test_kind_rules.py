@@ -1,7 +1,5 @@
 """Defaults, errors, warnings and table cells of the kinds other than pods and workloads, as in Kubernetes 1.37."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Cases that the manifests of other projects and generated requests found, with the answers of kube-apiserver 1.37."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.pod.status_validation import validate_pod_status

@@ -1,7 +1,5 @@
 """The rule for the names of each kind."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

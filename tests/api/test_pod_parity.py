@@ -1,7 +1,5 @@
 """Warnings, dropped fields and rarely broken rules of pods and workloads, with the values of Kubernetes 1.37."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

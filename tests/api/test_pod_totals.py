@@ -1,7 +1,5 @@
 """The resources that a pod occupies during a resize."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.pod_totals import include_actual_resources, sum_pod_resources

@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Invalid values of rarely used fields are rejected with the messages of Kubernetes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Validation errors are equal to the recorded ones of a real API server."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Defaults are equal to the recorded ones of a real API server, except for fields set by admission and allocation."""
 
-from __future__ import annotations
-
 import json
 from functools import cache
 from typing import Any

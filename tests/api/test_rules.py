@@ -1,7 +1,5 @@
 """Every kind has rules, and immutable fields are reported."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

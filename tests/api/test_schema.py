@@ -1,7 +1,5 @@
 """The schema of the API: served resources and their types."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.schema import Type, load_schema

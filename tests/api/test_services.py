@@ -1,7 +1,5 @@
 """Validation of Services and Endpoints, with the messages of Kubernetes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

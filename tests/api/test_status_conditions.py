@@ -1,7 +1,5 @@
 """The conditions in the status of a ValidatingAdmissionPolicy."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.rules import find_rules

@@ -1,7 +1,5 @@
 """Objects that the rules now refuse or complete, and that an earlier version stored: they stay updatable."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.rules import find_rules

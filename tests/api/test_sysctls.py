@@ -1,7 +1,5 @@
 """Validation of the sysctls of pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.addresses import validate_cidr, validate_endpoint_ip, validate_ip

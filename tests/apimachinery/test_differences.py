@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.apimachinery.differences import MAX_REFUSED_CHANGES, format_refused_changes
 
 

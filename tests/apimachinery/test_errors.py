@@ -1,7 +1,5 @@
 """Errors have the messages, reasons, codes and details that clients check."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.field import Path, invalid, required
 

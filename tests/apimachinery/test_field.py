@@ -1,7 +1,5 @@
 """Field paths and errors have Kubernetes' texts."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.field import (

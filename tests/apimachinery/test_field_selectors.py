@@ -1,7 +1,5 @@
 """Field selectors match and report errors as in Kubernetes."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.field_selectors import parse_field_selector

@@ -1,7 +1,5 @@
 """Equal parts of objects share one bytes object."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

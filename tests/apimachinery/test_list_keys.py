@@ -1,7 +1,5 @@
 """Field management of list elements with repeated, omitted or null keys, and of configurations of the wrong shape."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """ObjectMeta is validated as in Kubernetes."""
 
-from __future__ import annotations
-
 from random import Random
 
 from orchestrator.apimachinery.field import Path

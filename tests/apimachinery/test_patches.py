@@ -1,7 +1,5 @@
 """JSON patch and merge patch, which must not change their arguments."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Any
 

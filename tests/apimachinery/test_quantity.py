@@ -1,7 +1,5 @@
 """Quantities are parsed and formatted as in Kubernetes."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Label selectors match and report errors as in Kubernetes."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.selectors import NOTHING, SelectorError, from_label_selector, parse_label_selector

@@ -1,7 +1,5 @@
 """Timestamps and ages in Kubernetes' format."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.timestamps import format_age, format_short_duration, parse_time, rfc3339, rfc3339_micro

@@ -1,7 +1,5 @@
 """A value of the wrong shape is tracked as a whole, so that validation can refuse it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

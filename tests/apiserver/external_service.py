@@ -1,7 +1,5 @@
 """A fake external service, such as a token issuer, which answers over HTTPS on a loopback port."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import ssl

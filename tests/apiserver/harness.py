@@ -1,7 +1,5 @@
 """The harness of API server tests: the real server with a store in memory, and short methods for requests."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A fake kubelet for streams: exec and port-forward return their input in upper case, and a log has two lines."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors import Actor, Ref, Refused, temporary

@@ -1,7 +1,5 @@
 """Opens HTTP sessions with an API server."""
 
-from __future__ import annotations
-
 from contextlib import asynccontextmanager
 
 import aiohttp

@@ -1,7 +1,5 @@
 """What only the store would refuse is accepted in a dry run, as by kube-apiserver."""
 
-from __future__ import annotations
-
 from orchestrator.client.protocol import Options, Verb
 from tests.apiserver.harness import config_map, request, start_api_server
 

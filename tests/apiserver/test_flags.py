@@ -1,7 +1,5 @@
 """Settings by the names of kube-apiserver's flags, as the configuration file has them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Who owns the fields that a component of the process wrote: the name by which tools know it."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Cluster

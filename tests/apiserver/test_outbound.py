@@ -1,7 +1,5 @@
 """Redirects and proxies in calls to external services."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 

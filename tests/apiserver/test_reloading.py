@@ -1,7 +1,5 @@
 """Configuration files of authentication and authorization are read again when they change."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

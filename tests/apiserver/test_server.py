@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import asyncio
 
 from orchestrator.apiserver.bootstrap.endpoint_reconciler import RECONCILE_SECONDS

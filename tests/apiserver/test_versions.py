@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.apiserver.versions import (
     autoscaler_from_v2,
     autoscaler_to_v2,

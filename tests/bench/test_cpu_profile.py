@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.bench.cpu_profile import CpuProfiler, find_stack_component
 
 VERB = "orchestrator/apiserver/writes/status.py:update_status"

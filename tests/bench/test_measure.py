@@ -1,7 +1,5 @@
 """The benchmark in a data directory that is in use."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.bench.recount import check_endpoints, check_placement, check_replica_counts

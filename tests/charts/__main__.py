@@ -1,7 +1,5 @@
 """Renders charts with helm, runs their workloads with a stand-in for the programs, and says what these miss."""
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Replaces the programs of a pod spec by a script, and says what the script should report. Pure."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """What the stand-in for a chart's program is expected to find."""
 
-from __future__ import annotations
-
 from tests.charts.stand_in import replace_programs
 
 

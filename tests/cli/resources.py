@@ -1,7 +1,5 @@
 """Sample resources, and a session with canned responses."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, cast
 

@@ -6,8 +6,6 @@ A run may leave no file in its temporary directory, no process and no open port,
 Exits with status 1 at the first run that does. Prints how long a run took.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """Each command that ``podium why`` suggests is pasted, and ends the problem."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import re

@@ -1,7 +1,5 @@
 """Runs the verbs as processes against a daemon and checks their output."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

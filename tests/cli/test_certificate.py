@@ -1,7 +1,5 @@
 """``podium certificate`` on a stopped cluster, and the copies of the kubeconfig."""
 
-from __future__ import annotations
-
 import json
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The options of ``podium up`` for the Kubernetes version, gates, APIs, plugins and tokens."""
 
-from __future__ import annotations
-
 import argparse
 
 import pytest

@@ -1,7 +1,5 @@
 """Commands in messages work as they are pasted."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

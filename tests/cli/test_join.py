@@ -1,7 +1,5 @@
 """The arguments of ``podium join`` and ``podium token``."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

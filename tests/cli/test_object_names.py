@@ -1,7 +1,5 @@
 """Commands and routes work with every kind of valid name."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import shlex

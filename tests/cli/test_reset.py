@@ -1,7 +1,5 @@
 """What ``podium reset`` deletes, and what it does not."""
 
-from __future__ import annotations
-
 import io
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A command works within the permissions of its user, or says which permission is missing."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 

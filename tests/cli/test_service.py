@@ -1,7 +1,5 @@
 """``podium service``. A script that records its arguments stands in for ``systemctl``, which needs a booted systemd."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The ``podium store`` commands on a stopped store and on one run by ``serve``."""
 
-from __future__ import annotations
-
 import json
 import signal
 import sqlite3

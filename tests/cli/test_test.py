@@ -1,7 +1,5 @@
 """``podium test``: a command with a cluster of its own."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """``podium up`` where a daemon runs already, or has run before."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ It has no authorization and no validation. It has what clients rely on: growing 
 ``generation``, a separate status, finalizers, ``generateName`` and watches from a revision.
 """
 
-from __future__ import annotations
-
 from typing import Any, assert_never
 
 import msgspec

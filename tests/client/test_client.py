@@ -1,7 +1,5 @@
 """The client's verbs, batches, events and elections over the mailbox."""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 import pytest

@@ -1,7 +1,5 @@
 """Batches of several clients in one message: which are combined, their identities, and failures."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

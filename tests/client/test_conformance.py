@@ -1,7 +1,5 @@
 """The guarantees of an API server to mailbox clients, tested on the fake one and on the real one with a store."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """Leader election: one candidate leads, and a leader that cannot renew its lease stops in time."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import groupby
 from typing import Any

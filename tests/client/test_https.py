@@ -1,7 +1,5 @@
 """The HTTPS transport: paths, queries, bodies, responses and streams of the Kubernetes API."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """Informers keep their caches correct, whatever happens to the watch."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Reading kubeconfigs, and the errors for bad ones."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 

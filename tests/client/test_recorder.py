@@ -1,7 +1,5 @@
 """Events have Kubernetes' names and order, and are the same for any number of nodes."""
 
-from __future__ import annotations
-
 from collections import Counter
 from uuid import UUID
 

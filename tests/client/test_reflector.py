@@ -1,7 +1,5 @@
 """The reflector against the fake API server: no change is lost or repeated, whatever ends the watch."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Subscribers are notified of the keys that concern them; their functions are not called for changes that cannot."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

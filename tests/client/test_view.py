@@ -1,7 +1,5 @@
 """Views, spliced bytes, caches and their indexes."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import EncodedObject, decode_part, encode, encode_part
 from orchestrator.client.cache import MutableCache
 from orchestrator.client.kinds import PODS, find_kind, parse_kind

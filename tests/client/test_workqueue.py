@@ -1,7 +1,5 @@
 """The work queue: deduplication, causes, delays and back-off."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors.testing import SimulatedClock

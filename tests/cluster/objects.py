@@ -1,7 +1,5 @@
 """The objects that the tests of the whole cluster deploy."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A workload for a cluster with worker processes, and the IDs of those processes."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 

@@ -3,8 +3,6 @@
 Run by the tests as ``python story.py SEED`` in processes with different hash seeds.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 

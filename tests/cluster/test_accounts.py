@@ -1,8 +1,6 @@
 """Every write in the store was requested by a component or a client, and components communicate only by encoded
 messages."""
 
-from __future__ import annotations
-
 import types
 from collections import Counter
 from typing import Any

@@ -1,7 +1,5 @@
 """Follows the consequences of one apply by the causes that the store keeps with each revision."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.cluster.identities import ADMIN_IDENTITY

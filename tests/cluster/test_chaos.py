@@ -1,7 +1,5 @@
 """Any actor may be killed at any time and the cluster converges."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

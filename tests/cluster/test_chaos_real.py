@@ -1,7 +1,5 @@
 """Kills a random actor every 50 ms during a rollout of a thousand pods, on an ordinary event loop in real time."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

@@ -1,7 +1,5 @@
 """A whole cluster whose wall clock jumps by years, in either direction."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The cost of embedding a cluster: start it, read an object and stop it, many times in one process."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import threading

@@ -1,7 +1,5 @@
 """A day in virtual time: a hundred CronJobs, twenty autoscalers, machines that come and go."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections import Counter

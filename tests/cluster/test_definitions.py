@@ -1,7 +1,5 @@
 """Custom kinds in a whole cluster: established, served, owned, collected, and gone with their definition."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A whole cluster in virtual time is fast, and the same seed gives the same run in any process."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Pods with ResourceClaims in a whole cluster: the controllers, the scheduler and simulated nodes."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Generic ephemeral volumes in a whole cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Cluster

@@ -1,7 +1,5 @@
 """Work queues keep the causes of delayed work, and caches can be brought up to date without waiting for a timeout."""
 
-from __future__ import annotations
-
 from actors.testing import Probe, SimulatedClock
 from orchestrator.client.kinds import CONFIGMAPS, NODES, SERVICES
 from orchestrator.client.workqueue import MAX_CAUSES, WorkQueue

@@ -1,7 +1,5 @@
 """The section ``kubelet`` of the configuration file, and what nodes make of it."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The rates of resource usage, and when the counters of kubelets are read."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Failures of pods: a lost node, a missing image, failing probes, crashes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

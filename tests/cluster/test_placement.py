@@ -1,8 +1,6 @@
 """Every component except the server can run in a worker process: a rollout gives the same result there, also if the
 worker is killed."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What a cluster writes while nothing happens in it."""
 
-from __future__ import annotations
-
 from orchestrator import Cluster, Controller
 from orchestrator.client.kinds import LEASES, NODES
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule

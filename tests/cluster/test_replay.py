@@ -1,7 +1,5 @@
 """The simulation of a seed, faults included, is the same run in any process and with each installed Python."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

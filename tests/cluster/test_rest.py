@@ -4,8 +4,6 @@ If the server adds a null or a zero to a status, a component could take this for
 endlessly.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from pathlib import Path

@@ -1,7 +1,5 @@
 """All components of a process share the encoded bytes of an object."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator import Cluster

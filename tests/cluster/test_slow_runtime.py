@@ -1,7 +1,5 @@
 """The seeded simulation runs both concurrency models of the kubelet: pods driven in tasks, and in the handler."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from actors import System
 from orchestrator.cli.status_view import render_status
 from orchestrator.cluster.config import ClusterConfig

@@ -1,7 +1,5 @@
 """Pods get the zone of their node as a label."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Cluster

@@ -1,7 +1,5 @@
 """Claims that wait for their first consumer: the scheduler picks the node, the binder and the provisioner follow."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

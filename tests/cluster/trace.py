@@ -1,7 +1,5 @@
 """Prints a digest of all messages of one simulated cluster: ``python -m tests.cluster.trace SEED``."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sys

@@ -1,7 +1,5 @@
 """Reads all revisions with their causes from the log of a cluster."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.embedding import Cluster

@@ -1,7 +1,5 @@
 """Workloads for the tests of a whole cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Starts two nodes, runs the conformance suite or the tests of feature gates, and prints the results by area."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

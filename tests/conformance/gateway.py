@@ -3,8 +3,6 @@
 Its backends echo the requests that they receive. They are built here too, since no registry is needed then.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,7 +1,5 @@
 """Reads the JSON report of ginkgo. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Sequence

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import json
 
 from tests.conformance.report import format_outcomes, has_only_known_failures, parse_outcomes

@@ -1,7 +1,5 @@
 """Pods, metrics and their sources for the tests of the HorizontalPodAutoscaler."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from typing import Any

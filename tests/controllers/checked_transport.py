@@ -1,7 +1,5 @@
 """A transport that notes the requests of a controller that the API server must never refuse."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Built-in controllers in front of the real API server, with the rights that they have in a cluster."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

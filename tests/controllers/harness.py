@@ -1,7 +1,5 @@
 """The harness of controller tests: the real API server, informers and the tested controllers."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import Any, Self

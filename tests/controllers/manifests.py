@@ -1,7 +1,5 @@
 """Manifests for tests of controllers in a whole cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Namespace deletion and garbage collection reach the objects of aggregated APIs."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """Every group version that is served has an APIService, and it is available."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.apiregistration import build_local_api_service
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS

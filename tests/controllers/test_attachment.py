@@ -1,7 +1,5 @@
 """VolumeAttachments: which node a volume is attached to, and when it is detached."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """HorizontalPodAutoscaler: proposals of metrics, stabilization and policies, scaling of the target."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.usage import Measurement, ResourceAmount

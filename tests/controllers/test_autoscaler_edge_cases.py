@@ -1,7 +1,5 @@
 """HorizontalPodAutoscaler: unusual pods, metrics and targets."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.usage import Measurement, ResourceAmount

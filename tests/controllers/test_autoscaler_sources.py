@@ -1,7 +1,5 @@
 """HorizontalPodAutoscaler: metrics of pods, objects and external systems that adapters serve."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.encoded import Object

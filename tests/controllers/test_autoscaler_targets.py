@@ -1,7 +1,5 @@
 """Autoscalers in a whole cluster: the requests of their pods, custom targets, and shared pods."""
 
-from __future__ import annotations
-
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS

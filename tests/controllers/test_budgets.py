@@ -1,7 +1,5 @@
 """Disruption budgets, resource quotas, and the TTL of finished Jobs."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import JOBS, PODDISRUPTIONBUDGETS, PODS, REPLICASETS, RESOURCEQUOTAS

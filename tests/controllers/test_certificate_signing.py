@@ -1,7 +1,5 @@
 """Approved CertificateSigningRequests get a certificate, by the rules of the built-in signers."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 from functools import partial

@@ -1,7 +1,5 @@
 """The base class of controllers: plans, stale caches, failing objects, pace."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any, ClassVar
 

@@ -1,7 +1,5 @@
 """The data of a ControllerRevision, whose bytes clients compare with what Go makes of the template."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.apiserver.http.encoding.json_cache import to_json
 from orchestrator.controllers.workloads.controller_revisions import plan_history

@@ -1,7 +1,5 @@
 """CronJob: start times, concurrency policies, history limits."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """DaemonSet: suitable nodes, tolerations, updates, replacement of failed pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object

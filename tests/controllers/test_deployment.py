@@ -1,7 +1,5 @@
 """Deployment: rollouts within their limits, history, pausing, scaling, conditions."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS
 from orchestrator.controllers.workloads.deployment import DeploymentController, build_change_patch

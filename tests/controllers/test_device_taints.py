@@ -1,7 +1,5 @@
 """When the taint of a device evicts the pods of a claim."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.timestamps import rfc3339

@@ -1,7 +1,5 @@
 """Endpoints that users write for a Service without selector are copied into EndpointSlices."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """The controllers in ``examples/controllers``: in a cluster with virtual time, and over HTTPS with a kubeconfig."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from pathlib import Path

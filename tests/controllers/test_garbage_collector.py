@@ -1,7 +1,5 @@
 """Garbage collection: background, foreground, orphans, cycles."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, PERSISTENTVOLUMES, PODS, REPLICASETS, SECRETS, Kind
 from orchestrator.controllers.api.garbage_collector import GarbageCollector

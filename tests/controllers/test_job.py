@@ -1,7 +1,5 @@
 """Job: completions, indexes, back-off, policies, and counting of ended pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Jobs and CronJobs, together with the API server's validation and with kubelets."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Behaviour, Cluster, Rule

@@ -1,7 +1,5 @@
 """Quotas, disruption budgets and namespace deletion, together with the API server's admission."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Cluster

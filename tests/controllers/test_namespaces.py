@@ -1,7 +1,5 @@
 """Namespaces: the objects that each one has, and their deletion."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, NAMESPACES, PODS, SECRETS, SERVICEACCOUNTS

@@ -1,7 +1,5 @@
 """Nodes: missing heartbeats, taints, eviction, garbage collection of pods."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from typing import Any

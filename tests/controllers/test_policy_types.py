@@ -1,7 +1,5 @@
 """The expressions of admission policies are checked against the types of the objects."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

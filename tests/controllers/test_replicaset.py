@@ -1,7 +1,5 @@
 """ReplicaSet: number and ownership of pods, status."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.client.client import Client

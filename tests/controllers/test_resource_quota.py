@@ -1,7 +1,5 @@
 """A quota is not exceeded, however late the store commits or the controller's caches follow."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

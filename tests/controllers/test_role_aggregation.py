@@ -1,7 +1,5 @@
 """ClusterRole aggregation: the rules follow changes of the selected roles."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.client.cache import MutableCache
 from orchestrator.controllers.accounts.role_aggregation import (

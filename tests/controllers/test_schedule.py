@@ -1,7 +1,5 @@
 """Cron schedules: parsing, time zones, counting of missed times."""
 
-from __future__ import annotations
-
 import random
 from datetime import UTC, datetime
 

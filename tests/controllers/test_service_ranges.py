@@ -1,7 +1,5 @@
 """ServiceCIDRs and IPAddresses with the real API server, in virtual time."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

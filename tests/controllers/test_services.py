@@ -1,7 +1,5 @@
 """EndpointSlices and Endpoints: the pods of a Service."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

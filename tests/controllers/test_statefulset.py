@@ -1,7 +1,5 @@
 """StatefulSet: stable names and order, claims, updates, history."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

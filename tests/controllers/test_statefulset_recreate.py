@@ -1,7 +1,5 @@
 """The strategy Recreate of StatefulSets."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Cluster

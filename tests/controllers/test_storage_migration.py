@@ -1,7 +1,5 @@
 """A StorageVersionMigration stores all objects of a resource in its storage version."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A controller shares the event loop, reports its backlog, and sends no status that changes nothing."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Secrets of the type ``kubernetes.io/service-account-token`` get a token that works."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 
 from orchestrator.apimachinery.encoded import Object

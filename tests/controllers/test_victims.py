@@ -1,7 +1,5 @@
 """The pods that a scale-down deletes, compared with a plain sort in kube-controller-manager's order."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from random import Random

@@ -1,7 +1,5 @@
 """Claims and volumes beyond the plain binding: reservations, default classes, mismatches and use by pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

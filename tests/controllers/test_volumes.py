@@ -1,7 +1,5 @@
 """Claims and volumes: binding, provisioning, reclaiming, protection of objects in use."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Behaviour of the workload controllers that the scenarios of ``tests/differential`` do not reach."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

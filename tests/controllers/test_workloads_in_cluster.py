@@ -1,7 +1,5 @@
 """Workloads and their owners, together with the scheduler and kubelets."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Cluster

@@ -1,7 +1,5 @@
 """Views of objects that are not stored on a server."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.client.view import PartDecoder, View
 

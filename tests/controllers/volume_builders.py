@@ -1,7 +1,5 @@
 """Builds claims, volumes and their pods, and reads their state."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object

@@ -3,8 +3,6 @@
 ``python -m tests.csi.driver`` runs it as a program. Its state is in files, so that it survives a restart.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import hashlib

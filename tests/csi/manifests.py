@@ -1,7 +1,5 @@
 """The driver of the tests as a pod, with the mounts that manifests of CSI drivers ask for."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Any

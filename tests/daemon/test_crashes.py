@@ -1,7 +1,5 @@
 """Crashes of the interpreter, which no supervisor can catch."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -4,8 +4,6 @@ Those of ``TOGETHER`` share a cluster, each in a namespace of its own; each of `
 ``python -m tests.diagnostics.asked --write`` records the lines again; review the difference.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import sys

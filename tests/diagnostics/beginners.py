@@ -3,8 +3,6 @@
 A source is the GitHub thread that describes the mistake. The manifests are our own, with the built-in images.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -1,8 +1,6 @@
 """Situations that involve several objects, or an order of events. ``tests.diagnostics.asked`` records their first
 lines."""
 
-from __future__ import annotations
-
 from orchestrator import Cluster
 from orchestrator.client.kinds import NAMESPACES, PODS
 from orchestrator.client.protocol import PatchType

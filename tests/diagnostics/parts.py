@@ -1,7 +1,5 @@
 """The building blocks of situations: manifests, and the user's final action."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """A user who may read only pods."""
 
-from __future__ import annotations
-
 from orchestrator.client.protocol import Identity
 
 JANE = Identity("jane", ("system:authenticated",))

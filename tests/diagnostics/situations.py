@@ -3,8 +3,6 @@
 Each names the object to ask about and what the first line of the answer must say.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from math import inf

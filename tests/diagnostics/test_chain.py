@@ -1,7 +1,5 @@
 """The chain of ``podium why``: who did what, and why a pod has its node."""
 
-from __future__ import annotations
-
 import re
 import sys
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The line of a log that tells most about a crash, and the advice for a pod that cannot be set up."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.timestamps import rfc3339

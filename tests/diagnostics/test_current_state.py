@@ -1,7 +1,5 @@
 """``podium why`` speaks about the current state, changes nothing, and admits what it does not know."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Behaviour, Cluster, Rule

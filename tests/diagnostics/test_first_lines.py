@@ -1,7 +1,5 @@
 """The whole first line of ``podium why``, in situations of every kind."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

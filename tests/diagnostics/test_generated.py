@@ -1,7 +1,5 @@
 """``podium why`` names what the generator broke, and has no complaint about what works."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The answer of ``podium why`` fits the owner of the pod, its current template, and the runtime."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Behaviour, Rule

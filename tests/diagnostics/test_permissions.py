@@ -1,7 +1,5 @@
 """A diagnosis concludes nothing from a read that its user may not make."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """The advice for a pod that can run on only some nodes concerns those nodes."""
 
-from __future__ import annotations
-
 from orchestrator import Cluster
 from orchestrator.client.kinds import NODES
 from tests.diagnostics.situations import pod, workload

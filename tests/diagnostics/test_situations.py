@@ -1,7 +1,5 @@
 """The first line of ``podium why`` names the root cause."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Cluster

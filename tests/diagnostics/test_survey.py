@@ -1,7 +1,5 @@
 """The list of everything that needs attention."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Behaviour, Cluster, Rule

@@ -1,7 +1,5 @@
 """What ``podium why`` says about objects whose pods all run."""
 
-from __future__ import annotations
-
 from math import inf
 
 import pytest

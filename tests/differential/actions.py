@@ -1,7 +1,5 @@
 """What users do in a step. An action names a pod by its position in an order that does not depend on random names."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ The cluster is that of ``KUBECONFIG``, and must be disposable. ``IMAGE`` must ha
 are the source of ``orchestrator/embedding/injection/usual_delays.py``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

@@ -1,7 +1,5 @@
 """Compares Podium's states with a recording. ``known.txt`` lists the accepted differences with their reasons."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field

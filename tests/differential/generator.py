@@ -1,7 +1,5 @@
 """The scenario of a seed: one workload, perhaps with a budget, a quota and a Service, and what happens to it."""
 
-from __future__ import annotations
-
 from random import Random
 
 from tests.differential import manifests, workloads

@@ -5,8 +5,6 @@ lie before the start of the scenario. A Job's back-off has therefore passed when
 nodes differ in age, which decides between the victims of a scale-down where Kubernetes would choose at random.
 """
 
-from __future__ import annotations
-
 import asyncio
 import zlib
 from contextlib import suppress

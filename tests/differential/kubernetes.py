@@ -5,8 +5,6 @@ idle and then resumes them. The control plane is idle when no object has changed
 of the controller manager and the scheduler show no work, so a slow machine only makes the turns longer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

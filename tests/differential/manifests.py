@@ -4,8 +4,6 @@ The scheduler chooses at random between nodes with equal scores. Therefore every
 scenario with different weights, and the nodes are so large that requests do not change their scores.
 """
 
-from __future__ import annotations
-
 from tests.differential.scenario import SCENARIO_LABEL, Object
 
 LETTER_LABEL = "example.com/letter"

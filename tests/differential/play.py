@@ -1,7 +1,5 @@
 """Plays a scenario on a control plane. Each step is observed twice: before the kubelets react, and at its end."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from typing import Protocol

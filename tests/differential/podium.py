@@ -1,7 +1,5 @@
 """Plays a scenario on Podium in virtual time."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 from orchestrator.apimachinery.timestamps import rfc3339

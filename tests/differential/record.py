@@ -1,7 +1,5 @@
 """Plays the scenarios of some seeds on a real control plane and writes its states to a file."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import time

@@ -1,7 +1,5 @@
 """The states that Kubernetes reached in a scenario. A file has one JSON line for each scenario, compressed with xz."""
 
-from __future__ import annotations
-
 import lzma
 from collections.abc import Iterable, Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 Without arguments, it replays all recordings, and also fails on a stale entry of that list.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

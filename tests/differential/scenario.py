@@ -1,7 +1,5 @@
 """A scenario is plain data, so a recording stays valid when the generator changes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -19,8 +19,6 @@
 - While a DaemonSet may be partly updated, its pods and their endpoints do not show their nodes.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from typing import Any

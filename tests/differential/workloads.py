@@ -4,8 +4,6 @@ Real time cannot be replayed, so every duration is either so short that a step w
 ends. The kubelet stand-in reports timestamps in the past to let long durations pass.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from copy import deepcopy
 from random import Random

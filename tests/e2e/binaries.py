@@ -3,8 +3,6 @@
 No wheel has Helm 4, so it is built with Go.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Chromium for the tests of the web page."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import subprocess

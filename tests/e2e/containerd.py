@@ -1,7 +1,5 @@
 """A containerd of the tests' own, with an image that was never in a registry."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """A daemon under test: the real command, its own directory and port, killed at the end whatever happened."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """A Docker engine of the tests' own, which they may kill. It leaves the machine's engine and its firewall alone."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The CustomResourceDefinitions of Gateway API."""
 
-from __future__ import annotations
-
 from typing import Any
 
 GROUP = "gateway.networking.k8s.io"

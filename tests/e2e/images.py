@@ -1,7 +1,5 @@
 """Docker and images without a registry: the engine of this machine, and images imported from static programs."""
 
-from __future__ import annotations
-
 import functools
 import io
 import subprocess

@@ -1,7 +1,5 @@
 """Settings and helpers for tests that join a second machine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

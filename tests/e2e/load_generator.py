@@ -1,7 +1,5 @@
 """Sends HTTP requests at a steady rate."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

@@ -1,7 +1,5 @@
 """A Docker engine for a machine of a test. It has the machine's network, and its own mount and PID namespaces."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

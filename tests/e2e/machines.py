@@ -1,7 +1,5 @@
 """Machines of a test: network namespaces with an address each, whose cables end at a router in another namespace."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

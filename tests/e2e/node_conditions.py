@@ -1,7 +1,5 @@
 """Reads the conditions of a node."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.e2e.space import NamespaceClient

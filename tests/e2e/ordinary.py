@@ -1,7 +1,5 @@
 """A daemon of an ordinary user, started by tests that run as root. The user has a number, but no account."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

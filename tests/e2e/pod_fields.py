@@ -1,7 +1,5 @@
 """Fields of a pod spec, and what programs of its containers see of them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """A registry on this machine with one small image, which only a user with a password may pull."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

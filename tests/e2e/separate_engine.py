@@ -4,8 +4,6 @@ The engine has its own mount, network and PID namespaces, listens only on TCP, a
 a test run in a second network namespace that is linked to the engine's, so this machine's network does not change.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

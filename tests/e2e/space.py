@@ -1,7 +1,5 @@
 """A namespace of a daemon under test, and the few things that tests do in it."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Pods, each with the behaviours that stand for its programs on a simulated node, and the state in which it ends up."""
 
-from __future__ import annotations
-
 from math import inf
 from typing import Any, NamedTuple
 

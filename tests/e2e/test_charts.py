@@ -1,7 +1,5 @@
 """``make test-charts``, with the chart in ``examples/chart``."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``podium up`` explains a failed start in one line. Containers keep running when the daemon is restarted."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The commands in docs/guides/podium-test.md for those who come from kind, as they stand there."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Configuration, secrets and storage of pods: environment, files that follow updates, shared and host directories."""
 
-from __future__ import annotations
-
 import base64
 import json
 import ssl

@@ -1,7 +1,5 @@
 """Confinement and Secrets with whole daemons: of root, of an ordinary user, after a crash and after an upgrade."""
 
-from __future__ import annotations
-
 import os
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A CSI driver that runs as a pod on Docker: its volumes in other pods, restarts, and cleanup."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Cluster addresses need root: each daemon routes a range of its own to this machine.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import ssl

@@ -3,8 +3,6 @@
 ``pytest -m nightly FILE`` runs these tests, as root.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

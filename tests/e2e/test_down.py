@@ -1,7 +1,5 @@
 """The end of a cluster with real containers: what ``podium down`` gives them, and what ``podium reset`` leaves."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

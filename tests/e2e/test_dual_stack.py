@@ -1,7 +1,5 @@
 """A cluster with two IP families on the real kernel."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A running cluster whose etcd is put back to an earlier state."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import subprocess

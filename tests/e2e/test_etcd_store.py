@@ -1,7 +1,5 @@
 """A daemon with an existing etcd as its store: a rollout, a kill of the daemon meanwhile, and a restart."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import urllib.request

@@ -1,7 +1,5 @@
 """The example manifests, applied as they are shipped."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

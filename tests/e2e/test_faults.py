@@ -3,8 +3,6 @@
 ``pytest -m nightly FILE`` runs these tests, as root with containerd.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a newcomer is told by a real daemon, and that following the advice ends the problem."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The disk of the data directory, which has the store and the log of the daemon, is full for a while."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

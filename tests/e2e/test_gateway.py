@@ -1,7 +1,5 @@
 """Gateway API by the built-in router, with real processes behind it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

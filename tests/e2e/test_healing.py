@@ -1,7 +1,5 @@
 """Self-healing and scaling with real programs: killed programs, failing probes, missing images, deleted pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

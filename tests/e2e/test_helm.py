@@ -1,7 +1,5 @@
 """Real helm with the chart in ``examples/chart``: install, upgrade, roll back, uninstall."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Callable

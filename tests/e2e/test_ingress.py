@@ -1,7 +1,5 @@
 """The built-in Ingress controller and LoadBalancer Services, with real processes behind them."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import subprocess

@@ -1,7 +1,5 @@
 """A node joins from another machine, and pods of both work together."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -1,7 +1,5 @@
 """``kill -9`` of the daemon in the middle of a rollout: nothing is lost, nothing runs twice, it converges."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Common kubectl commands, on both runtimes. ``E2E_KUBECTLS`` selects the versions of kubectl."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time

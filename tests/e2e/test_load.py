@@ -5,8 +5,6 @@ pod's end at the same time as the pod, so a server that ends at once refuses wha
 connection of its own, at most ``CONCURRENT`` at once, at ``RATE`` a second whether or not earlier ones were answered.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import time

@@ -3,8 +3,6 @@
 ``pytest -m nightly FILE`` runs it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import permutations

@@ -1,7 +1,5 @@
 """Three daemons that are one control plane: one of them is killed in the middle of a rollout, and the rollout ends."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

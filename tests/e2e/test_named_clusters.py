@@ -1,7 +1,5 @@
 """Three named clusters run at once on one machine, and are restarted and deleted independently."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -3,8 +3,6 @@
 ``pytest -m nightly FILE`` does that twenty times.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """NetworkPolicies between real pods: who reaches whom must equal the reference, for each case of a matrix."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

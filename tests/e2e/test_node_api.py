@@ -1,7 +1,5 @@
 """The port of a node, and images that are loaded into it, with real containers."""
 
-from __future__ import annotations
-
 import json
 import os
 import ssl

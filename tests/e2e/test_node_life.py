@@ -1,7 +1,5 @@
 """Static pods, the shutdown of a machine and the deletion of images, with real containers."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """Real programs, Services, names and HTTPS with every component in a worker process; the workers are killed too."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

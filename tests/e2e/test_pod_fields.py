@@ -1,7 +1,5 @@
 """What the programs of a pod see of its fields, on all runtimes with real programs."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The verbs of ``run_podium`` that reach into containers."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

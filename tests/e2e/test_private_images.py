@@ -1,7 +1,5 @@
 """Images of a registry with a password, on Docker."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import threading

@@ -1,7 +1,5 @@
 """The ``kubernetes`` package for Python, unmodified: create, list, watch, patch, apply, exec and its errors."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """A NodePort answers this machine and another machine while the daemon restarts, also after it was killed."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

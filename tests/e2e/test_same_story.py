@@ -3,8 +3,6 @@
 A busy machine misses short states, so the last one must be equal, and those that both have must be in the same order.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """With an engine that is separate from this machine, the daemon runs in a container and the commands stay the same."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -4,8 +4,6 @@ The first two machines share a network, so they have direct routes. The third is
 The second has joined as a node, and the third as a member. ``pytest -m nightly FILE`` runs it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import sys

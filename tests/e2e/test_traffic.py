@@ -4,8 +4,6 @@
 ``docs/guides/expose-services.md`` advises.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The web page in a real browser, against a daemon that runs processes."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The overviews, lists and actions of the web page. All tests share one simulated cluster and one browser session."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Clusters of an ordinary user: on Docker as a member of its group, and with processes."""
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import os

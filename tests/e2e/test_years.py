@@ -3,8 +3,6 @@
 ``shifted_clock.c`` shifts the clock of all processes, including that of OpenSSL. Monotonic time is real.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import struct

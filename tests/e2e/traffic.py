@@ -1,7 +1,5 @@
 """Deploys a web server behind an Ingress, and sends requests to it."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 from collections.abc import Iterator

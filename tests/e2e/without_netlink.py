@@ -3,8 +3,6 @@
 Usage: python without_netlink.py PROGRAM [ARGUMENT ...]
 """
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

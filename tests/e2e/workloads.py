@@ -1,7 +1,5 @@
 """Manifests that run on all runtimes: what differs is the image and how a shell is started in it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Manifests for the tests of embedded clusters."""
 
-from __future__ import annotations
-
 WEB = """
 apiVersion: apps/v1
 kind: Deployment

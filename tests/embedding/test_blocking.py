@@ -1,7 +1,5 @@
 """Clusters for code without an event loop."""
 
-from __future__ import annotations
-
 import gc
 import json
 import os

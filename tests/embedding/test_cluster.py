@@ -1,7 +1,5 @@
 """An embedded cluster: its verbs, its data directory, its errors, and several in one process."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

@@ -1,7 +1,5 @@
 """What a new pod finds of its configuration."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Behaviour, Cluster, Rule

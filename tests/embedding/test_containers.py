@@ -1,7 +1,5 @@
 """What simulated containers do in a cluster: init containers, missing images and configuration, environment, exits."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import aclosing
 from typing import Any

@@ -1,7 +1,5 @@
 """Simulated clusters with two IP families."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address, ip_network
 from typing import Any
 

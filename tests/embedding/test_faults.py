@@ -1,7 +1,5 @@
 """What faults between components do, and that they end."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 
 import pytest

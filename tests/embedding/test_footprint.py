@@ -1,7 +1,5 @@
 """What an embedded cluster leaves in the program around it: output, log records and garbage."""
 
-from __future__ import annotations
-
 import gc
 import subprocess
 import sys

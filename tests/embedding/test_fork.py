@@ -1,7 +1,5 @@
 """``cluster.fork()``: a copy on which things can be tried."""
 
-from __future__ import annotations
-
 import inspect
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Faults hit clients over HTTPS as they hit the components."""
 
-from __future__ import annotations
-
 import json
 import threading
 import time

@@ -1,7 +1,5 @@
 """The keys of a served cluster without a data directory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

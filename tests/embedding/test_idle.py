@@ -1,7 +1,5 @@
 """A healthy simulated cluster pauses its heartbeats, and no client or fault can tell."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager
 

@@ -1,7 +1,5 @@
 """How the verbs of an embedded cluster find new custom kinds and particular API versions."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Cluster

@@ -1,7 +1,5 @@
 """A cluster that stops leaves no connection open, also none that was still being set up."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl

@@ -1,7 +1,5 @@
 """Nodes that somebody creates and deletes while a simulated cluster runs."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A plan draws its faults from a seed, and each of them is in the trace."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

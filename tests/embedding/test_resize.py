@@ -1,7 +1,5 @@
 """Pods that are resized while they run, in a whole cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

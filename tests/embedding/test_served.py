@@ -1,7 +1,5 @@
 """A served cluster and its clients in one event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import ssl

@@ -1,7 +1,5 @@
 """The messages of failed waits."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

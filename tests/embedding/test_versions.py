@@ -1,7 +1,5 @@
 """Clusters with other Kubernetes versions and feature gates, side by side and after a restart."""
 
-from __future__ import annotations
-
 import datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """The iterator over changes returns each change once, and raises an error when it cannot continue."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Admission webhooks that the test itself serves."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Simulated containers follow a script. Their logs, answers, usage and readiness are visible through the API."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

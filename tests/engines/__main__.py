@@ -4,8 +4,6 @@ Each engine runs in the root file system with a network of its own, so the host'
 Arguments other than ``--engine`` are passed to pytest.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

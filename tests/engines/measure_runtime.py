@@ -4,8 +4,6 @@
 neither pytest nor the daemon, because imports are slow under emulation.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

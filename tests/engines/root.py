@@ -1,7 +1,5 @@
 """A root file system of Debian unstable. Delete ``.cache/engines`` to install the newest packages."""
 
-from __future__ import annotations
-
 import fcntl
 import filecmp
 import os

@@ -1,7 +1,5 @@
 """Starts the engines of Debian unstable, inside its root file system."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

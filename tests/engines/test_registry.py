@@ -1,7 +1,5 @@
 """Pulls from a real registry (CNCF Distribution) that requires a password."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import gzip

@@ -3,8 +3,6 @@
 Only the daemon and its pods run in the virtual machine. The tests run on the host, which is much faster.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client

@@ -4,8 +4,6 @@
 booting a new machine. The console's output is in ``.cache/engines/vm/console.log``.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Makes the certificate of a test server."""
 
-from __future__ import annotations
-
 import datetime
 
 from orchestrator.pki.certificates import CertKeyPair, make_serving_cert

@@ -1,7 +1,5 @@
 """Builds SPDY frames."""
 
-from __future__ import annotations
-
 import struct
 import zlib
 from typing import Any

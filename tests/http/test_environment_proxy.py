@@ -1,7 +1,5 @@
 """The proxy variables of the environment."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.http.environment_proxy import find_proxy

@@ -1,7 +1,5 @@
 """gRPC and HTTP/2 through the router, with clients and servers of other libraries on this machine."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import ssl

@@ -1,7 +1,5 @@
 """The harness of kubelet tests: one node with a simulated runtime, against the fake API server in virtual time."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A relay between Unix sockets whose connections can die without a reset."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager, suppress
 

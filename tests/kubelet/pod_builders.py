@@ -1,7 +1,5 @@
 """Short constructors of pods and observations for tests of the kubelet."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import encode

@@ -4,8 +4,6 @@
 commands if the runtime has real programs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import tempfile

@@ -1,7 +1,5 @@
 """A simulated node whose runtime operations take time."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

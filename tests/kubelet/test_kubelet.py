@@ -1,7 +1,5 @@
 """The kubelet as an actor, against the fake API server and the simulated runtime, in virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Pods that were bound to the node past the scheduler."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A node with real processes: kubelet, volumes, environment and probes together."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

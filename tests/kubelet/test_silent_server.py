@@ -1,7 +1,5 @@
 """A node whose requests get no answer until their timeout, as behind a cut cable."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

@@ -1,7 +1,5 @@
 """A kubelet whose runtime takes time, and sometimes does not answer."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from typing import Any

@@ -1,7 +1,5 @@
 """What each runtime says about every field of a pod spec."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

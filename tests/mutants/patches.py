@@ -9,8 +9,6 @@ the bug; a line ``seeds: FIRST COUNT`` there names a range of seeds that finds i
 apply counts as a failure. The suite ``differential`` replays recordings instead of a simulation.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

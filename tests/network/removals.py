@@ -3,8 +3,6 @@
 Arguments: ``iptables`` or ``nft``, and a temporary directory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -1,7 +1,5 @@
 """What other programs remove from the kernel returns, and a step that keeps failing is reported."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Brings a machine back into the cluster with nothing but the commands that Podium prints on that machine."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import threading

@@ -1,7 +1,5 @@
 """What must hold after any sequence, once the printed advice has been followed."""
 
-from __future__ import annotations
-
 import contextlib
 
 from tests.operations.machine import API_ERRORS, Machine

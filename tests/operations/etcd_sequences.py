@@ -7,8 +7,6 @@ keys. To play other seeds than those of the tests::
     python -m tests.operations.etcd_sequences $(seq 4 30)
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import shutil

@@ -1,7 +1,5 @@
 """A machine with its own network, mount, host name and process namespaces. The caller must be root."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Performs each operation of a plan with the commands of the runbook and the other guides."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

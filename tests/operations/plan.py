@@ -1,7 +1,5 @@
 """Draws a sequence of operations. A model of the cluster decides which operations the guides permit at each step."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field
 

@@ -4,8 +4,6 @@ The data directories of a failed seed are kept, with the file ``transcript``, wh
 A seed determines the operations, but not their timing.
 """
 
-from __future__ import annotations
-
 import random
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The pods and volumes that are created between the operations, and the record of what the pods have done."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable
 from dataclasses import dataclass

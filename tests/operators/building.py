@@ -1,7 +1,5 @@
 """Programs of Go modules, kept in ``.cache/operators`` of the checkout, and images of those programs."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """cert-manager by its own chart. Version 1.11 is the last whose programs are in its Go module."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

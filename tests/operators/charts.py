@@ -1,7 +1,5 @@
 """Installs the charts of operators."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.e2e.binaries import require_binary

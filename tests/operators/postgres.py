@@ -1,7 +1,5 @@
 """An image of PostgreSQL from the Debian package on this machine, for CloudNativePG."""
 
-from __future__ import annotations
-
 import io
 import subprocess
 import tarfile

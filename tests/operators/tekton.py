@@ -1,7 +1,5 @@
 """Tekton Pipelines by its own manifests, as its release tool ``ko`` puts them together."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 

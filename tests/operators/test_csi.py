@@ -1,7 +1,5 @@
 """The sidecars of CSI drivers as released, with the driver of these tests."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Flux's kustomize-controller applies, prunes and corrects what archives declare, beside a simulated cluster."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import io

@@ -1,7 +1,5 @@
 """Gatekeeper makes a kind and a policy of each template, and judges what is written and what exists."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

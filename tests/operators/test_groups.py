@@ -1,7 +1,5 @@
 """Groups of pods that live, fail and find each other as one: LeaderWorkerSet and JobSet, by their charts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Karpenter with its KWOK provider creates and removes the nodes of a simulated cluster."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Kueue lets Jobs start when their queue has room, and lists the others through an aggregated API."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

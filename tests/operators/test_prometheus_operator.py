@@ -1,7 +1,5 @@
 """prometheus-operator runs Prometheus and writes its configuration, beside a simulated cluster."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import subprocess

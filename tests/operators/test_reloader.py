@@ -1,7 +1,5 @@
 """Reloader restarts the workloads whose settings have changed, beside a simulated cluster."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

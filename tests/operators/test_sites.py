@@ -1,7 +1,5 @@
 """An operator made with controller-runtime, as kubebuilder lays it out."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import json

@@ -1,7 +1,5 @@
 """The recommender of VerticalPodAutoscalers reads the metrics of a simulated cluster."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

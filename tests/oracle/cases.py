@@ -1,8 +1,6 @@
 """The requests in order, by group. The groups are independent of each other, except for the common namespace and its
 ServiceAccount."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass, field

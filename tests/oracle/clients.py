@@ -1,7 +1,5 @@
 """What kubectl, helm and client libraries rely on: subresources, quotas, pages, watches that see changes, tables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The recorded responses, and the known differences from them."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

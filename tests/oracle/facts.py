@@ -1,7 +1,5 @@
 """Reduces a response to the parts on which clients can rely, without values that differ in each run."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

@@ -1,7 +1,5 @@
 """Requests whose responses depend on the emulated version, on feature gates or on optional admission plugins."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

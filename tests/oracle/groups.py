@@ -1,7 +1,5 @@
 """All groups of cases, in the order they are sent."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from tests.oracle.cases import BASICS, Case

@@ -1,7 +1,5 @@
 """Sends the cases to Podium: an API server over HTTPS with its store, without controllers."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -1,7 +1,5 @@
 """Send every case to a real kube-apiserver and write what it answers: ``make oracle KUBE_APISERVER=path ETCD=path``."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Requests for what the newest release of Kubernetes has changed or turned on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from tests.oracle.cases import MERGE, NAMESPACE, Case, typed

@@ -1,7 +1,5 @@
 """In each version but the default, Podium answers all cases as a real kube-apiserver that serves the version did."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.oracle.expectations import find_unlisted_differences

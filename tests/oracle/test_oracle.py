@@ -1,7 +1,5 @@
 """Podium answers what a real kube-apiserver answered: code, reason, causes, objects, tables, events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

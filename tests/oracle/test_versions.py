@@ -1,7 +1,5 @@
 """Podium agrees with a real kube-apiserver under other versions, gates and flags: gates, discovery and responses."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.features.gates import load_release_gates

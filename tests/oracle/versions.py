@@ -5,8 +5,6 @@ version it also has the default roles, and those responses to the other cases th
 The newest version is recorded from the kube-apiserver of its own release, so it must be named in the arguments.
 """
 
-from __future__ import annotations
-
 import argparse
 import gzip
 import json

@@ -1,7 +1,5 @@
 """Authorities as users bring them: made by OpenSSL, with an end date."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The TLS context of clients, and the rule that no other code creates such a context."""
 
-from __future__ import annotations
-
 import datetime
 import re
 import ssl

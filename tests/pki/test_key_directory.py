@@ -1,7 +1,5 @@
 """The files in ``pki/`` are renewed, repaired and rotated."""
 
-from __future__ import annotations
-
 import ssl
 import time
 from functools import partial

@@ -1,7 +1,5 @@
 """No two files of ``orchestrator`` import each other in a circle, imports for types included."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

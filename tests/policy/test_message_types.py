@@ -1,7 +1,5 @@
 """Every actor of ``orchestrator`` declares the messages that it accepts, and refs between actors are typed."""
 
-from __future__ import annotations
-
 import importlib
 import re
 from pathlib import Path

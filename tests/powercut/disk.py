@@ -1,8 +1,6 @@
 """A simulated disk. After a power cut, writes that were not synced are complete, partly there (whole sectors) or
 lost."""
 
-from __future__ import annotations
-
 import os
 import random
 from dataclasses import dataclass, field

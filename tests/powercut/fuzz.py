@@ -5,8 +5,6 @@ messages of members. Reading them must give exactly what was written, or raise t
 endless loops and missing data are violations.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import random

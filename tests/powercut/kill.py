@@ -6,8 +6,6 @@ imported all modules, which makes a kill take only a fraction of a second. Every
 store serve``: a reserved write-ahead log, and small appends on the thread of the event loop.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

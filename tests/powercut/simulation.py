@@ -4,8 +4,6 @@ The second cut often happens during the recovery from the first. A quarter of th
 beginning and are upgraded meanwhile.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import random

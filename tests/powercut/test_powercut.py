@@ -1,7 +1,5 @@
 """A few seeds of the simulations of the log."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulations.catalog import SIMULATIONS

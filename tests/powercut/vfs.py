@@ -1,8 +1,6 @@
 """A virtual file system for SQLite. It uses the files of the operating system and reports every write and sync to the
 ``SimulatedDisk``."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterable
 from typing import Any

@@ -3,8 +3,6 @@
 The operation during which the power failed must be complete or absent.
 """
 
-from __future__ import annotations
-
 import random
 from copy import deepcopy
 from dataclasses import dataclass, field

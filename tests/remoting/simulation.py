@@ -4,8 +4,6 @@ Senders tell and ask actors of other nodes, which have small mailboxes, crash an
 reset, and dialled from both sides. ``simulate(seed)`` raises ``AssertionError`` if a guarantee is broken.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import random

@@ -1,7 +1,5 @@
 """Remoting keeps its guarantees on an unreliable network, under many seeded orders of callbacks."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.remoting.simulation import simulate

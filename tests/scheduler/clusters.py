@@ -1,7 +1,5 @@
 """Random small clusters and pods, with many cases in which filters and scores make a difference."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

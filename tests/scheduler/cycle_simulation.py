@@ -1,7 +1,5 @@
 """Schedules pods in a random cluster, and compares each decision with the reference."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A scheduler with an API server."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any

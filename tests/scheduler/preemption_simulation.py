@@ -1,7 +1,5 @@
 """Preempts pods in a random cluster, and compares the node and the victims with the reference."""
 
-from __future__ import annotations
-
 from random import Random
 
 from orchestrator.apimachinery.selectors import from_label_selector

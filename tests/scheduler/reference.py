@@ -1,7 +1,5 @@
 """A slow but simple reference scheduler: one pod and one node at a time, over plain objects."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """Preemption of the reference scheduler: the victims on each node, and their cost."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

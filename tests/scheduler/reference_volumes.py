@@ -1,7 +1,5 @@
 """The volume filters of the reference scheduler."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.quantity import Quantity

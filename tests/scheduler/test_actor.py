@@ -1,7 +1,5 @@
 """The scheduler's actor against the fake API server, in virtual time."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.client.kinds import (

@@ -1,7 +1,5 @@
 """KubeSchedulerConfiguration: how documents are read, and which field an error names."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

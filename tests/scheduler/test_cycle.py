@@ -1,7 +1,5 @@
 """Compares the numpy scheduler with the reference: feasible nodes, scores, reasons, and the nodes chosen in a run."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Plugins of users: the example, installed as in its pyproject and configured by its YAML."""
 
-from __future__ import annotations
-
 import importlib.util
 import random
 import sys

@@ -1,7 +1,5 @@
 """What the scheduler reads from a pod on a node: its resources during a resize, its start and its preemption."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import gc
 
 from orchestrator.apimachinery.encoded import encode

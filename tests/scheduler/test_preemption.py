@@ -1,7 +1,5 @@
 """Compares preemption with the reference: nodes where it helps, victims, and the choice of the cheapest node."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.scheduler.preemption_simulation import check_seed

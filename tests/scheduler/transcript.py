@@ -7,8 +7,6 @@ difference like code. Objects are given in YAML's flow style::
     > pod web {cpu: 2, priority: 5}
 """
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 from typing import Any

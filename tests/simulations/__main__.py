@@ -1,7 +1,5 @@
 """Run seeded simulations. Each simulation stops at its first failing seed, and prints how to replay that seed."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import sys

@@ -1,7 +1,5 @@
 """The seeded simulations."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """Runs the seeds of one simulation up to the first failure, and prints the verdict."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import math

@@ -1,7 +1,5 @@
 """Runs seeds in worker processes, so that no simulation inherits another simulation's logging or signal handlers."""
 
-from __future__ import annotations
-
 import gc
 import signal
 import traceback

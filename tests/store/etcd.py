@@ -1,7 +1,5 @@
 """A real etcd of its own for a test: Debian's ``etcd-server``, or the one that ``ETCD=path`` names."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

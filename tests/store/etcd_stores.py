@@ -1,7 +1,5 @@
 """Starts stores on etcd, and calls that etcd directly."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A group of real store actors in one system, with transports that lose messages only between pairs in ``cut``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors import Ref, System, child

@@ -1,7 +1,5 @@
 """Runs a test for every guarantee of the store's conformance suite."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Writes logs in older formats, which the current version can only read."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A store with a ``DiskPolicy``: deferred heartbeats, crashes, and a full disk."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

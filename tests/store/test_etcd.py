@@ -1,7 +1,5 @@
 """The conformance suite on the store over etcd, with a real etcd and with Podium's own gateway."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import tempfile

@@ -1,7 +1,5 @@
 """The store on a real etcd with TLS, with users, without space, without compaction, and with failing members."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 from collections.abc import AsyncIterator

@@ -1,8 +1,6 @@
 """The conformance suite on three members, and the additional guarantees of a group, with the real actors in virtual
 time."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

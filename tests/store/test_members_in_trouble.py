@@ -1,8 +1,6 @@
 """Groups of real store actors with random kills, stops and partitions: the answers to the clients must be
 linearizable."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

@@ -1,7 +1,5 @@
 """One seed of ``make simulate-members``, with a chosen fault."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Tests the simulation itself: a seed gives the same run again, and each checker detects violations."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The conformance suite on the built-in stores, and tests of the store's actor."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -4,8 +4,6 @@
 that its tests need. ``FakeApiHarness`` has the fake API server; ``tests.apiserver.harness`` has the real server.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import Any, Self

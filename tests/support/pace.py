@@ -1,7 +1,5 @@
 """Scales the time limits of tests, so that they also hold on slow and busy machines."""
 
-from __future__ import annotations
-
 import time
 
 REFERENCE_SECONDS = 0.02

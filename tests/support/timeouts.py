@@ -5,8 +5,6 @@ exception, after which the test would continue to hang, or even pass. This plugi
 that received an alarm, and interrupts the session if the test still does not end.
 """
 
-from __future__ import annotations
-
 import signal
 
 import pytest

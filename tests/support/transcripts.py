@@ -1,7 +1,5 @@
 """Transcript tests: text files of commands (``> ...``), each followed by its expected output."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable
 from pathlib import Path

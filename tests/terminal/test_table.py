@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.terminal.table import TableFormatter, format_number_table, format_table
 
 

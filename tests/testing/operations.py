@@ -1,7 +1,5 @@
 """Thirty things that an operator may try on a copy of a cluster first."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Each Python block in the manuals of embedding, testing and controllers is part of an example that CI runs."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from pathlib import Path

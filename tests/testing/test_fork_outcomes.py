@@ -1,7 +1,5 @@
 """What happens in a copy of a cluster is what then happens in the cluster itself."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The pytest plugin in a project of its own, with and without other plugins for async tests."""
 
-from __future__ import annotations
-
 import importlib
 import os
 import re

@@ -1,7 +1,5 @@
 """The routine for a release of Kubernetes, as far as it runs without the Go modules."""
 
-from __future__ import annotations
-
 import ast
 import re
 

@@ -1,7 +1,5 @@
 """Tells mkdocstrings which names are public. ``mkdocs.yml`` loads this module as an extension of Griffe."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import griffe

@@ -3,8 +3,6 @@
 The page does not use the help that argparse formats, because its layout differs between versions of Python.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """The generated pages that are committed, so that they can be read without building the site."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tools.docs import commands, gates, settings

@@ -1,7 +1,5 @@
 """Turns the folder ``examples`` into pages of the site: one for each file, and a list for each folder."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Callable

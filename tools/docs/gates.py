@@ -1,7 +1,5 @@
 """Renders the table of feature gates."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from itertools import groupby
 

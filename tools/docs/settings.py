@@ -1,7 +1,5 @@
 """Renders the reference of the configuration file from the fields of ``ClusterConfig`` and their docstrings."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import re

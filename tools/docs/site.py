@@ -4,8 +4,6 @@ Zensical has no hooks that could change a page. It also treats the folder ``.cac
 own, and empties it, so it must not run in the root of the repository.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

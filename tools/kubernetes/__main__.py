@@ -1,7 +1,5 @@
 """Generates the data of the releases in orchestrator/version.py. With a new release, also prints the work list."""
 
-from __future__ import annotations
-
 import argparse
 import re
 import shutil

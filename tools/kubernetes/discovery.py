@@ -1,7 +1,5 @@
 """The resources of a release, from its published discovery documents, and the versions in which each API exists."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Writes the folder of a release in ``orchestrator/api/generated``. Equal sources give equal bytes."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from pathlib import Path

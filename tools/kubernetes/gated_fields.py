@@ -1,7 +1,5 @@
 """The fields that have the marker ``+featureGate``, each with its path in the kinds that contain it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterator
 

@@ -1,7 +1,5 @@
 """The feature gates of a release, with their defaults in each version and the gates that they require."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

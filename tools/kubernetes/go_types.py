@@ -4,8 +4,6 @@ Parses only the part of Go that API type files use: type declarations, struct ta
 of enumerations. `schema.py` combines the result with the OpenAPI definitions.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -3,8 +3,6 @@
 The objects come from the fixtures of Kubernetes' own tests. Only the Go source says which gate adds which rule.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ The OpenAPI definitions give required fields and list types. The Go source gives
 defaults and enumerations. No documentation text is copied.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

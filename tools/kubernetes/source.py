@@ -1,7 +1,5 @@
 """The source code of one release of Kubernetes, from ``go mod download``."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """What people have to do for a new release: the differences from the previous release, as text."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from collections import Counter, defaultdict

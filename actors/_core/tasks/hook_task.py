@@ -13,8 +13,6 @@ Without ``CAN_INITIALIZE_LATE``, the task is initialized and scheduled like an o
 ``CAN_SWITCH_TASKS``, ``start`` also begins in a later turn.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import types

@@ -1,7 +1,5 @@
 """An awaitable for idle worker tasks. Another task can resume the worker at once, without a turn of the event loop."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Generator
 from contextvars import Context

@@ -1,7 +1,5 @@
 """Starts and switches tasks, whatever the version of Python and the tools that have patched asyncio."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Coroutine

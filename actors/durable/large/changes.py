@@ -3,8 +3,6 @@
 An entry is encoded as a mapping with one key, so that it has the plain form and the supplement of its field's type.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 

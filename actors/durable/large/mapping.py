@@ -1,7 +1,5 @@
 """The mapping that a field of the type ``LargeDict`` holds."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
 from typing import Any, Self
 

@@ -4,8 +4,6 @@ A handler may keep a value, or a list inside it, in a variable across ``commit``
 Such a reference shows in the reference count of that part.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import deque
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The state of an actor with a ``LargeDict``. A save appends what has changed, instead of writing all fields."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any, get_args
 from uuid import UUID

@@ -1,7 +1,5 @@
 """Passes a stored state through the migrations of an actor's class. The actor's fields are not touched."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any

@@ -1,7 +1,5 @@
 """Hides the defaults that starts have added from a migration, and puts them back into its result."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

@@ -3,8 +3,6 @@
 An application that has returned to the class from before that method has its data in the original.
 """
 
-from __future__ import annotations
-
 from actors.codec import Codec
 from actors.durable.field_codec import decode_named
 from actors.durable.migrations.conversion import Conversion

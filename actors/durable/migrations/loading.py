@@ -4,8 +4,6 @@ A start stores the values that another start might not reproduce: defaults, and 
 keep the data as the actor wrote it, so that an instance that only reads takes nothing away from another class.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Numbered migrations: methods of an actor's class that convert its stored state exactly once."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Compares and merges versions of a stored value, decoded without its type."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Connects to another node of a shared store when a key or a ref needs that node."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any

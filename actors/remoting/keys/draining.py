@@ -11,8 +11,6 @@ The node sends no ``LEAVE`` yet, so its peers go on forwarding, and a key can an
 Queued tells do not move, because nothing would report their loss if the heir stopped at the same time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from itertools import islice
 from typing import TYPE_CHECKING, Any

@@ -10,8 +10,6 @@
 An ask is sent again only after this node has answered that it did not handle the ask, so nothing is handled twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Decides on which node the actor of a shared key runs, and forwards the actor's messages if it is another node."""
 
-from __future__ import annotations
-
 import zlib
 from typing import TYPE_CHECKING, Any
 

@@ -9,8 +9,6 @@ no more forwarded messages. The other node answers each ``LEAVE`` with ``LEAVE_S
 already forwarded. A ``LEAVE_SEEN`` therefore proves that no message is under way in either direction.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from actors.remoting import wire

@@ -4,8 +4,6 @@ A program has a function per case. It gets a ``Watch`` and runs the measured cod
 prints a line of JSON: case, count, wall-clock seconds, CPU seconds of this process.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import gc

@@ -1,7 +1,5 @@
 """Prints the items per second of Ray's streaming generators: ``ray_streams.py RUNS SIZE,ITEMS,LIMIT...``."""
 
-from __future__ import annotations
-
 import logging
 import sys
 import time

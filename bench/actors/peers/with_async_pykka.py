@@ -1,7 +1,5 @@
 """async-pykka: pykka's interface with an actor as an asyncio task; messages by reference, no supervision."""
 
-from __future__ import annotations
-
 from importlib.metadata import version
 from typing import Any
 

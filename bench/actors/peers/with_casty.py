@@ -1,7 +1,5 @@
 """casty: virtual actors on a runtime in Rust; messages are serialized by type, also within a process."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from importlib.metadata import version
 

@@ -1,7 +1,5 @@
 """everything-is-an-actor: asyncio, supervision, bounded mailboxes; messages by reference."""
 
-from __future__ import annotations
-
 from importlib.metadata import version
 from typing import Any
 

@@ -1,7 +1,5 @@
 """lapinbeam: asyncio on a core in Rust, supervision; local messages by reference. An actor has its class's name."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Podium's actors: bounded MessagePack mailboxes and supervision. The message is sent typed, and as an untyped dict."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from pathlib import Path

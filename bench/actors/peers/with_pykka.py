@@ -1,7 +1,5 @@
 """pykka: an actor is a thread with a queue; messages by reference."""
 
-from __future__ import annotations
-
 from importlib.metadata import version
 from typing import Any
 

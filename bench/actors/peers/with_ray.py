@@ -1,7 +1,5 @@
 """ray: an actor is a process; every call crosses processes and returns a reference to its result."""
 
-from __future__ import annotations
-
 import logging
 from typing import Any
 

@@ -1,7 +1,5 @@
 """thespian: synchronous in this process (simpleSystemBase), and over TCP to other processes (multiprocTCPBase)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from importlib.metadata import version

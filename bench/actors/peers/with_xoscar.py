@@ -1,7 +1,5 @@
 """xoscar: actors in the main process or a subprocess of its pool; messages by reference within a process."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from importlib.metadata import version

@@ -1,7 +1,5 @@
 """The controllers of namespaces, roles and credentials."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 
 from cryptography import x509

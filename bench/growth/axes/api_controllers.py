@@ -1,7 +1,5 @@
 """The garbage collector, and the controllers that follow CustomResourceDefinitions."""
 
-from __future__ import annotations
-
 from bench.growth.axis import Measured, register_axis
 from bench.growth.clusters import build_cluster, wait_for_count
 from bench.growth.objects import (

@@ -1,7 +1,5 @@
 """Discovery and OpenAPI with many CustomResourceDefinitions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import orjson

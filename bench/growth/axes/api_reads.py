@@ -1,7 +1,5 @@
 """Watches and lists of the API server."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Authorization, admission and allocation. Each object is followed by requests that the object decides."""
 
-from __future__ import annotations
-
 from bench.growth.axis import Measured, register_axis
 from bench.growth.clusters import build_cluster, is_running, wait_for_count
 from bench.growth.objects import Object, build_labels, build_object, build_pod, build_selector, build_service

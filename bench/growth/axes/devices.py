@@ -1,7 +1,5 @@
 """The controllers and the scheduler plugin of dynamic resource allocation."""
 
-from __future__ import annotations
-
 from bench.growth.axes.scheduling import build_long_queue
 from bench.growth.axis import Measured, register_axis
 from bench.growth.clusters import build_cluster, wait_for_count

@@ -1,7 +1,5 @@
 """The controllers of Jobs and CronJobs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from bench.growth.axis import Measured, register_axis

@@ -1,7 +1,5 @@
 """The kubelet."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """A daemon's proxy, policy enforcer, routers and DNS. Each change takes effect before the next change is made."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from functools import partial

@@ -1,7 +1,5 @@
 """The computation of the network's tables, without a kernel or sockets, so that CI can count its lines."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterable
 from functools import partial

@@ -1,7 +1,5 @@
 """The controllers of nodes and of their pods."""
 
-from __future__ import annotations
-
 from bench.growth.axes.api_controllers import build_definition
 from bench.growth.axis import Measured, register_axis
 from bench.growth.clusters import build_cluster, is_running, wait_for_count

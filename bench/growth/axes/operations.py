@@ -1,7 +1,5 @@
 """The start and the backup of a daemon with a large store, ``podium why``, and ``Cluster.settle``."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

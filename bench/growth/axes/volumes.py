@@ -1,7 +1,5 @@
 """The controllers and scheduler plugins of volumes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from bench.growth.axes.scheduling import build_long_queue, build_node_selector

@@ -1,7 +1,5 @@
 """The controllers of Deployments, ReplicaSets, StatefulSets and DaemonSets."""
 
-from __future__ import annotations
-
 from bench.growth.axis import Measured, register_axis
 from bench.growth.clusters import build_cluster, is_running, wait_for_count
 from bench.growth.objects import (

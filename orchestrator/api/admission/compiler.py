@@ -1,7 +1,5 @@
 """Compiles and evaluates the expressions of admission. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.admission.expressions import (

@@ -7,8 +7,6 @@ language itself, in ``compiler``, is imported with the first expression.
 Source: ``apiserver/pkg/admission/plugin/cel`` in kubernetes/kubernetes.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from orchestrator.api.admission.expressions import AccessDecider, PolicyScope

@@ -1,7 +1,5 @@
 """The limits, result types and variables of the expressions of admission. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

@@ -3,8 +3,6 @@
 Source: ``apiserver/pkg/admission/plugin/policy/validating/typechecking.go`` in kubernetes/kubernetes.
 """
 
-from __future__ import annotations
-
 from itertools import product
 
 from orchestrator.api.admission.compiler import AdmissionCompiler

@@ -3,8 +3,6 @@
 The overload is chosen by the types of the arguments: before the evaluation if they are known, or else during it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -3,8 +3,6 @@
 Source: ``checker/checker.go`` in google/cel-go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping as Map
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """What the parts of an expression are compiled to."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple
 

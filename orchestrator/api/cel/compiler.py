@@ -6,8 +6,6 @@ is charged at once, by the part that decides whether to evaluate it. The costs a
 Source: ``interpreter/runtimecost.go`` in google/cel-go.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.cel.calls import MAX_COST, compile_call

@@ -1,7 +1,5 @@
 """Evaluates macros as loops. A loop is charged the same cost as the macro's expansion with an accumulator."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any, Protocol
 

@@ -1,7 +1,5 @@
 """Compile errors of an expression with their positions, formatted as by Kubernetes."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 MAX_REPORTED = 100

@@ -1,7 +1,5 @@
 """Expressions of configuration files, whose variables can have values of any type. Pure."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

@@ -1,7 +1,5 @@
 """What can be wrong with an expression, and what can go wrong with its evaluation."""
 
-from __future__ import annotations
-
 
 class CelError(ValueError):
     """The expression does not compile. The message names each error with its position in the expression."""

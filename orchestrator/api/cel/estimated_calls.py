@@ -4,8 +4,6 @@ Source: ``apiserver/pkg/cel/library/cost.go`` in kubernetes/kubernetes, ``checke
 google/cel-go.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any, NamedTuple

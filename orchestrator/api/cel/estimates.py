@@ -4,8 +4,6 @@ The costs are in Kubernetes' units. The estimate decides whether a rule is accep
 Source: ``checker/cost.go`` in google/cel-go.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from orchestrator.api.cel.estimated_calls import ArgumentEstimate, estimate_call

@@ -1,7 +1,5 @@
 """Converts the values of expressions to JSON."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

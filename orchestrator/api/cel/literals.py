@@ -1,7 +1,5 @@
 """Checks what the types do not show: the texts of literals, and that the items of a literal have one type."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from orchestrator.api.cel.diagnostics import Diagnostic

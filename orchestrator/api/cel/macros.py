@@ -1,7 +1,5 @@
 """Expands macros. Each generated node gets the position of the call's bracket, which error messages point to."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.api.cel.tree import Call, Comprehension, ListLiteral, Literal, MapLiteral, Name, Node, Select

@@ -1,7 +1,5 @@
 """The names of fields in expressions, which allow fewer characters than JSON."""
 
-from __future__ import annotations
-
 import re
 
 RESERVED = frozenset(

@@ -3,8 +3,6 @@
 Source: the grammar in google/cel-spec, doc/langdef.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.api.cel.diagnostics import NO_POSITION, Diagnostic, format_diagnostics

@@ -1,7 +1,5 @@
 """Compiled expressions."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from orchestrator.api.cel.calls import MAX_COST

@@ -1,7 +1,5 @@
 """Lower and upper bounds of sizes and costs. They saturate at the largest unsigned 64-bit integer."""
 
-from __future__ import annotations
-
 import math
 
 Range = tuple[int, int]

@@ -3,8 +3,6 @@
 Source: as for ``estimated_calls``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any

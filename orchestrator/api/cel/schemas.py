@@ -3,8 +3,6 @@
 Source: ``apiserver/pkg/cel/common/schemas.go`` in kubernetes/kubernetes.
 """
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Splits expressions into tokens, and reads the literals in them."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, NamedTuple
 

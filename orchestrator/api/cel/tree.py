@@ -3,8 +3,6 @@
 ``at`` is the position of a node's token in the source text; ``type`` is set by the checker.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

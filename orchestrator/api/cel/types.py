@@ -1,7 +1,5 @@
 """The types of expressions."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 import msgspec

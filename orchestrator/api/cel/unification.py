@@ -3,8 +3,6 @@
 Source: ``checker/types.go`` in google/cel-go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.api.cel.types import DYN, Type

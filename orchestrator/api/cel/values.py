@@ -3,8 +3,6 @@
 Numbers, strings, bytes, lists and maps are Python's. The difference: in expressions ``true`` never equals 1.
 """
 
-from __future__ import annotations
-
 from contextvars import ContextVar
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface
 from typing import Any

@@ -4,8 +4,6 @@ The result is the object that Go would write back: without nulls, empty optional
 quantities and times in canonical form. The messages are those of Kubernetes' JSON decoder (`sigs.k8s.io/json`).
 """
 
-from __future__ import annotations
-
 import binascii
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Parses JSON bodies, and finds duplicate keys if strict validation is requested."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, Final, NamedTuple
 

@@ -4,8 +4,6 @@ The schema gives the field numbers. gogo, Kubernetes' encoder, writes every non-
 that Go would leave out of JSON are dropped here, so the result is what the same client would have sent as JSON.
 """
 
-from __future__ import annotations
-
 import base64
 import struct
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Non-pointer fields are always written, even if zero. Fields are sorted by number
 are absent, so the writer of a type is generated with code only for the fields that its values have had so far.
 """
 
-from __future__ import annotations
-
 import base64
 import struct
 from collections.abc import Callable

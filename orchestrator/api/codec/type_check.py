@@ -4,8 +4,6 @@
 the slower `decoding.ObjectDecoder`.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Writes protobuf's wire format: varints and length-delimited fields."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -4,8 +4,6 @@ Uses PyYAML's parser events instead of its constructors. Timestamps therefore st
 exist, keys become strings, duplicate keys are reported, and neither depth nor aliases can exhaust the process.
 """
 
-from __future__ import annotations
-
 import base64
 import math
 import re

@@ -1,7 +1,5 @@
 """Writes YAML that Kubernetes reads back as the same values."""
 
-from __future__ import annotations
-
 from itertools import repeat
 from typing import Any
 

@@ -3,8 +3,6 @@
 Clients with strict models need them: ``currentMetrics: null``, ``disruptionsAllowed: 0``, ``loadBalancer: {}``.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any
 

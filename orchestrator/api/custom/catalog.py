@@ -1,7 +1,5 @@
 """All served kinds: the built-in ones of the schema, and those of CustomResourceDefinitions. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import Any

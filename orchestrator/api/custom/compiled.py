@@ -3,8 +3,6 @@
 Most kinds of a cluster with hundreds of definitions are never used, so discovery and routing do without this.
 """
 
-from __future__ import annotations
-
 import hashlib
 from functools import cached_property
 from typing import Any

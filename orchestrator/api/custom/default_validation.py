@@ -1,7 +1,5 @@
 """The rules for the defaults of an otherwise valid schema: no unknown fields, valid metadata, and the CEL rules."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

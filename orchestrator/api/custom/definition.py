@@ -1,7 +1,5 @@
 """The versions of a CustomResourceDefinition as resources, with rules like those of a built-in kind. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from orchestrator.api.custom.compiled import CompiledSchema

@@ -3,8 +3,6 @@
 The paths are those of Kubernetes' messages, which name some fields as its internal type does.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 from collections.abc import Iterator, Mapping

@@ -6,8 +6,6 @@ A rule sees ``self`` and, on updates, ``oldSelf``. A rule with ``oldSelf`` is sk
 Source: ``apiextensions-apiserver/pkg/apiserver/schema/cel/validation.go`` in kubernetes/kubernetes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 

@@ -3,8 +3,6 @@
 Other formats are only descriptive: a definition with one gets a warning.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Callable, Mapping

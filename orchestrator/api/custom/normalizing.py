@@ -4,8 +4,6 @@ Each schema is compiled to functions that visit only what can need a change, bec
 Source: ``apiextensions-apiserver/pkg/apiserver/schema`` (``pruning`` and ``defaulting``) in kubernetes/kubernetes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Any

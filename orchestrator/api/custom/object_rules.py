@@ -1,7 +1,5 @@
 """Builds the ``Rules`` of a custom kind from its schema. Pure."""
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import Any
 

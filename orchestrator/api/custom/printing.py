@@ -1,7 +1,5 @@
 """Table columns of a custom kind: its ``additionalPrinterColumns``, or by default its age. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Where a schema has validation rules, and the advice for those that cost too much. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 
 RULES = "x-kubernetes-validations"

@@ -1,7 +1,5 @@
 """The ``fieldPath`` of a validation rule: where its error is reported. Pure."""
 
-from __future__ import annotations
-
 import re
 
 from orchestrator.apimachinery.encoded import Object

@@ -3,8 +3,6 @@
 Source: ``apiextensions-apiserver/pkg/apis/apiextensions/validation`` in kubernetes/kubernetes.
 """
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from orchestrator.api.cel.errors import CelError

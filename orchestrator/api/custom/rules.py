@@ -3,8 +3,6 @@
 They are apart from ``expressions``, because this module imports the whole language.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Validates the fields of a custom object that its scale subresource reads. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

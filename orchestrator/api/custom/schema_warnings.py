@@ -1,7 +1,5 @@
 """Warns the author of a CustomResourceDefinition about schema settings that have no effect. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from orchestrator.api.custom.formats import is_known_format

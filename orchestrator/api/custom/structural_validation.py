@@ -4,8 +4,6 @@ Source: kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resou
 schema).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.custom.normalizing import EMBEDDED, PRESERVE_UNKNOWN_FIELDS

@@ -3,8 +3,6 @@
 Source: kubernetes.io/docs/reference/using-api/server-side-apply (Merge strategy).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object

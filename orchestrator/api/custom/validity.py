@@ -5,8 +5,6 @@ a valid value, such as the integer ``1.0``. Only a rejected value goes through `
 messages and the rules for updates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from operator import itemgetter
 from typing import Any

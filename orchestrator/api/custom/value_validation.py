@@ -4,8 +4,6 @@ Rules that OpenAPI cannot express are in ``expressions``. A value of the wrong t
 kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions (Validation).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """The resources that each version of Kubernetes serves, and ``--runtime-config``, which turns them on and off."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

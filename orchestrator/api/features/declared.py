@@ -1,7 +1,5 @@
 """The features that nodes declare in ``status.declaredFeatures``, and the pods that require them (KEP-5328)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object

@@ -4,8 +4,6 @@ This runs after field tracking, as upstream. If the stored object uses a feature
 feature: otherwise every update would change a spec that may be immutable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import Any
 

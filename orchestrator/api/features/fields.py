@@ -3,8 +3,6 @@
 Most rows are generated from the markers in Kubernetes' types. ``UNMARKED_FIELDS`` has the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import cache
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The requests that rely on a part of a feature gate that Podium lacks, and the warnings that they get."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple
 

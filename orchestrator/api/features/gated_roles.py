@@ -1,7 +1,5 @@
 """Selects the default roles, bindings and rules that exist with a set of feature gates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Set
 
 from orchestrator.apimachinery.encoded import Object

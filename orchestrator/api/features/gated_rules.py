@@ -1,7 +1,5 @@
 """Adapts the rules of a built-in kind to the feature gates that are off."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The feature gates of Kubernetes with their defaults in each version, read from ``feature_gates.json``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import cache

@@ -1,7 +1,5 @@
 """The default of ``httpGet.protocol``, which pods get while the gate H2CContainerProbe is on. Templates get none."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 The rules in ``api.groups`` describe each kind with its features turned on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The version of Kubernetes, the feature gates and the resources of one API server."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 

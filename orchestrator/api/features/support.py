@@ -1,7 +1,5 @@
 """What Podium does about each feature gate, and which settings of a gate it can therefore follow."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Mapping
 from dataclasses import dataclass

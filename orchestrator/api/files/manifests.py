@@ -1,7 +1,5 @@
 """Parses a manifest file into its objects, as kubectl does: YAML documents, JSON values, and the items of Lists."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Finds the line of a field in the text of a file, for error messages."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

@@ -4,8 +4,6 @@ Every Kubernetes API server reports wrong types and unknown fields in the words 
 notations for the path of a field. This module looks each path up in the manifest, and describes the value it finds.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

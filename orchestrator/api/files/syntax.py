@@ -1,7 +1,5 @@
 """Decodes a file that a user has written, and describes its syntax errors with line, cause and remedy."""
 
-from __future__ import annotations
-
 import codecs
 import re
 from typing import Any

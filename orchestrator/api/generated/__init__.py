@@ -1,7 +1,5 @@
 """The data that ``make kubernetes`` reads from the Go modules, in one folder for each release. Never edited by hand."""
 
-from __future__ import annotations
-
 from importlib.resources import files
 
 from orchestrator.version import find_release_minor

@@ -3,8 +3,6 @@
 Source: ``pkg/apis/admissionregistration/validation`` in kubernetes/kubernetes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any
 

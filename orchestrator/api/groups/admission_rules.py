@@ -1,7 +1,5 @@
 """Defaults and validation that admission webhooks and policies share: rules, selectors and match conditions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.admission.environment import get_admission_compiler

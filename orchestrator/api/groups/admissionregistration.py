@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of webhook configurations; ``admission_policies`` has those of policies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import urlsplit

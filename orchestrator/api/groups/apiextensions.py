@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of CustomResourceDefinition."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

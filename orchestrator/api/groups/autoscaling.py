@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of HorizontalPodAutoscaler, v2 and v1."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

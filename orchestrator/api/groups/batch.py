@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of Job and CronJob."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import lru_cache

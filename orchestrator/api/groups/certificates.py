@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of the kinds that concern certificates."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator
 from typing import Any

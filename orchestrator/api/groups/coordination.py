@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of Lease and LeaseCandidate."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.strategy import Rules

@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of EndpointSlice (``discovery.k8s.io``)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 

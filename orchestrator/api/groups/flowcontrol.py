@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of FlowSchema and PriorityLevelConfiguration."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import Any

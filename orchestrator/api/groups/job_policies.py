@@ -1,7 +1,5 @@
 """Validation of the policies of a Job: which failures count, and which successes are enough."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Validation of a Job's status: a job that has ended stays so, and its counts agree with its conditions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import pairwise

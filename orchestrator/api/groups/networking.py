@@ -1,7 +1,5 @@
 """Defaults and table columns of Ingress, IngressClass, NetworkPolicy, ServiceCIDR and IPAddress."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.groups.core.service_table import balancer_addresses

@@ -1,7 +1,5 @@
 """Validation of the kinds of ``networking.k8s.io``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

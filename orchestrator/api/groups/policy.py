@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of PodDisruptionBudget."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.groups.workload_validation import (

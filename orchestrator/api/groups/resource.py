@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of ``resource.k8s.io``: dynamic resource allocation."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.groups.devices.claims import (

@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of RuntimeClass (``node.k8s.io``)."""
 
-from __future__ import annotations
-
 from orchestrator.api.kind_warnings import DEPRECATED_NODE_LABELS
 from orchestrator.api.pod.placement_validation import validate_tolerations
 from orchestrator.api.pod.resource_validation import validate_resources

@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of ``storage.k8s.io``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.groups.core.claim_validation import validate_access_modes

@@ -1,7 +1,5 @@
 """Validation and table columns of StorageVersionMigration."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.codec.zeros import fill_object_zero_values

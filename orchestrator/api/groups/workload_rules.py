@@ -1,7 +1,5 @@
 """The rules of the kinds that hold a pod spec or scale one."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from orchestrator.api.strategy import Rules

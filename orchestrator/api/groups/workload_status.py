@@ -1,7 +1,5 @@
 """Validation of the statuses of Deployments, ReplicaSets, DaemonSets and StatefulSets."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.workload_validation import NEGATIVE
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid

@@ -1,7 +1,5 @@
 """Validation that several workload kinds share: numbers, percentages and selectors."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Types as OpenAPI schemas, for version 2 (``#/definitions``) and version 3 (``#/components/schemas``)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, Literal
 

@@ -4,8 +4,6 @@ A value of the wrong type is an error of schema validation (422), not of decodin
 ``structural``. Only ``metadata`` is decoded strictly, as for every object.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

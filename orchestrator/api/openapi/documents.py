@@ -5,8 +5,6 @@ caller should cache the bytes until a definition changes. kubectl reads them on 
 patch.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """The URL paths of a resource with their operations in OpenAPI 3. `convert_path_to_v2` converts them to version 2."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Final

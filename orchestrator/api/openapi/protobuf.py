@@ -5,8 +5,6 @@ numbers of the messages used here. Free-form values (defaults, enums, extensions
 Source: google/gnostic-models, openapiv2/OpenAPIv2.proto.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Validation of the annotations of a pod that Kubernetes interprets."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import TypedDict

@@ -1,7 +1,5 @@
 """Turns the deprecated AppArmor annotations of a new pod into the fields that nodes apply. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.pod.deprecations import APP_ARMOR, collect_app_armor_warnings

@@ -1,7 +1,5 @@
 """Validation of the statuses of a pod's containers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.pod.security_validation import MAX_ID

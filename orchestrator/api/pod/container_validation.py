@@ -1,7 +1,5 @@
 """Validation of the containers of a pod."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Sets the defaults of pods and pod templates in place."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

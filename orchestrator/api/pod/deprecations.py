@@ -1,7 +1,5 @@
 """Warnings for deprecated node labels and annotations in pods and pod templates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.kind_warnings import DEPRECATED_NODE_LABELS

@@ -1,7 +1,5 @@
 """Validation of a container's environment variables."""
 
-from __future__ import annotations
-
 from orchestrator.api.pod.field_references import validate_field_reference, validate_resource_reference
 from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.value_validation import validate_format

@@ -1,7 +1,5 @@
 """Validation of references to fields of the pod itself, in variables and in files of the downward API."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Merges ``matchLabelKeys`` of a new pod into its selectors, so that the scheduler needs to read only selectors."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Validation of the fields of a pod spec that depend on the operating system."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.pod.security_validation import iter_containers

@@ -1,7 +1,5 @@
 """Validation of the parts of a pod spec that few pods have: its own DNS configuration, and resource claims."""
 
-from __future__ import annotations
-
 from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.value_validation import validate_format
 from orchestrator.apimachinery.addresses import validate_ip

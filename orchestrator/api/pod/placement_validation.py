@@ -1,7 +1,5 @@
 """Validation of the fields of a pod that decide where it can run: affinity, tolerations, topology spread."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The quality of service (QoS) class of a pod, which decides how early it is evicted."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity, QuantityError
 

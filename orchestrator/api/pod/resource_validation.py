@@ -1,7 +1,5 @@
 """Validation of requests and limits, of the policy for their change, and of the claims that a container names."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from itertools import islice
 from typing import Any

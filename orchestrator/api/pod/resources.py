@@ -1,7 +1,5 @@
 """Defaults and validation of ``spec.resources``, the requests and limits of a whole pod (KEP-2837)."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.core.resource_names import HUGE_PAGES
 from orchestrator.api.pod_totals import sum_containers
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Validation of the restart policy of a single container, its rules and its stop signal."""
 
-from __future__ import annotations
-
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, not_supported, required, too_many

@@ -1,7 +1,5 @@
 """Validation of the security contexts of pods and containers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.ratcheting import ratchet

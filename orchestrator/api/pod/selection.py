@@ -1,7 +1,5 @@
 """Which pods an object selects, and which of them stands for the object in logs, exec and port-forward."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.conditions import has_true_condition, read_status
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time

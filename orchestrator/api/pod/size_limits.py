@@ -3,8 +3,6 @@
 Kubernetes limits only the size of the object. These limits are far above the needs of real pods.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object

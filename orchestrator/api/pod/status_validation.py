@@ -1,7 +1,5 @@
 """Validation of what kubelets and others write into the status of a pod."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from ipaddress import ip_address
 

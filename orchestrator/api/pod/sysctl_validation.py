@@ -1,7 +1,5 @@
 """Validation of the sysctls of a pod, and the namespaces that the kernel keeps them in."""
 
-from __future__ import annotations
-
 import re
 
 from orchestrator.apimachinery.encoded import Object

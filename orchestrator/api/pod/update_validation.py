@@ -1,7 +1,5 @@
 """Validation of pod updates. The spec allows only new images, a new deadline, more tolerations and fewer gates."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.pod.annotations import validate_annotation_changes

@@ -1,7 +1,5 @@
 """Validation of pod specs and pod templates."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from ipaddress import ip_address
 

@@ -1,7 +1,5 @@
 """What Kubernetes 1.38 validates differently from 1.37, and its new warnings."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Replaces the values of Secrets with asterisks, for output that may end up in a log. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from copy import deepcopy
 from typing import Any

@@ -1,7 +1,5 @@
 """Parts of ``meta.k8s.io/v1 Table`` objects, which ``kubectl get`` prints."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

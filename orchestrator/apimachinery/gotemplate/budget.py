@@ -1,7 +1,5 @@
 """Limits the work of one rendering. A template is a program: a few actions can loop for hours or fill the memory."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.gotemplate.errors import TemplateError

@@ -3,8 +3,6 @@
 # mypy 2.5 cannot infer the type of a lambda whose context is ``Callable[..., Any]``.
 # mypy: disable-error-code="misc"
 
-from __future__ import annotations
-
 import base64
 import json
 import math

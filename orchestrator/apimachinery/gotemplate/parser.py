@@ -1,7 +1,5 @@
 """Compiles a template's text to a Python function, by recursive descent."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """Splits a template into texts and actions, and an action into tokens."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator

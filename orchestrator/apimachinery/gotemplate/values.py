@@ -1,7 +1,5 @@
 """Go's rules for template values: which are true, how they print and compare, and their length."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

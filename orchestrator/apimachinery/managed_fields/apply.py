@@ -4,8 +4,6 @@ The semantics are those of structured-merge-diff and of Kubernetes' ``managedfie
 of other API versions are not converted; their field paths are used unchanged.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """The layout of values without a schema, such as preserved unknown fields (structured-merge-diff's deduced type)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet

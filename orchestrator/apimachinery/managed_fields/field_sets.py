@@ -5,8 +5,6 @@ empty or has the key ``"."``. Other keys are children: ``f:<field>``, ``k:<keys 
 Sets are immutable; results share unchanged subtrees with the arguments.
 """
 
-from __future__ import annotations
-
 import json
 from bisect import bisect_left
 from collections.abc import Iterator

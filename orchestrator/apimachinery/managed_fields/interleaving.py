@@ -1,7 +1,5 @@
 """The element order of a list merged by server-side apply."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -4,8 +4,6 @@ Each type is compiled once, to a ``Layout``. Whether an absent field equals its 
 the Kubernetes types: non-pointer structs and fields without ``omitempty`` are always present.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """``Layout``: the operations of every compiled type. The base class implements them for leaves."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet

@@ -1,7 +1,5 @@
 """Translates the owners of a workload's replicas to the managed fields of its Scale, and back."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet, difference, intersection
 

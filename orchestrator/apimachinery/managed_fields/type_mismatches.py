@@ -3,8 +3,6 @@
 Server-side apply reports the shape of a configuration before its conflicts, and those before its values.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from orchestrator.apimachinery.managed_fields.field_sets import format_path

@@ -3,8 +3,6 @@
 Source: ``patch.go`` in gopkg.in/evanphx/json-patch.v4.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.copying import deep_copy

@@ -4,8 +4,6 @@ Directives: ``$patch`` (delete, replace, merge) in a map or a list element, ``$r
 ``$deleteFromPrimitiveList/<field>``, ``$setElementOrder/<field>``.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import Any

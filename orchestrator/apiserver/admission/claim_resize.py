@@ -1,7 +1,5 @@
 """PersistentVolumeClaimResize: a claim may grow only if it is bound and its StorageClass allows expansion."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import compare_quantities
 from orchestrator.apiserver.admission.storage_class import BETA_CLASS

@@ -1,7 +1,5 @@
 """``AdmissionConfiguration``: the settings of PodSecurity and of the webhook and policy plugins."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, Literal
 

@@ -1,7 +1,5 @@
 """NodeDeclaredFeatureValidator: refuses a resize that the pod's node does not declare support for."""
 
-from __future__ import annotations
-
 from orchestrator.api.features.declared import list_resize_features
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object

@@ -1,7 +1,5 @@
 """Warns of what the cluster stores without effect: the fields in ``api.features.gaps``, and NetworkPolicies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.api.custom.definition import CustomResource

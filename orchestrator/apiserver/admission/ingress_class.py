@@ -1,7 +1,5 @@
 """DefaultIngressClass, which sets the newest default class, and the warnings of the built-in Ingress router."""
 
-from __future__ import annotations
-
 from orchestrator.api.ingress import (
     INGRESS_CLASS,
     LEGACY_CLASS_ANNOTATION,

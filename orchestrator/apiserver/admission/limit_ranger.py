@@ -1,7 +1,5 @@
 """LimitRanger: applies a namespace's LimitRanges: defaults for requests and limits, and their bounds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.pod_totals import sum_pod_resources

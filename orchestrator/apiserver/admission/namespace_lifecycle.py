@@ -1,7 +1,5 @@
 """NamespaceLifecycle: refuses objects in a missing or terminating namespace, and the deletion of system namespaces."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import ObjectMirror

@@ -1,7 +1,5 @@
 """TaintNodesByCondition: taints a new node, so that no pod is scheduled to it before it is ready."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.writes.write import Write
 

@@ -1,7 +1,5 @@
 """Admission plugins: the built-in ones in Kubernetes' order, and what describes any plugin."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any

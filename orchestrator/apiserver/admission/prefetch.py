@@ -1,8 +1,6 @@
 """Finds the objects that admission will look up and the mirror lacks. One store read fetches them together with the
 object that is written."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

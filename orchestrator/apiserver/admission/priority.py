@@ -1,7 +1,5 @@
 """Priority: resolves a pod's PriorityClass, or the default one, to its priority."""
 
-from __future__ import annotations
-
 from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.keys import object_key

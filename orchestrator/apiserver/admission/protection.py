@@ -1,7 +1,5 @@
 """StorageObjectInUseProtection: adds the finalizer that delays the deletion of claims and volumes in use."""
 
-from __future__ import annotations
-
 from orchestrator.apiserver.writes.write import Write
 
 FINALIZERS = {

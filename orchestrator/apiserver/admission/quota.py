@@ -5,8 +5,6 @@ requests cannot both use the last of a quota, a write that fails is never charge
 quota belongs to objects that are stored at that revision. The quota controller relies on this when it lowers the usage.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict, deque
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """RuntimeClass: gives a new pod the overhead and the scheduling constraints of the RuntimeClass that it names."""
 
-from __future__ import annotations
-
 from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity

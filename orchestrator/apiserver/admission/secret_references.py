@@ -4,8 +4,6 @@ A mirror pod may refer to none. If a ServiceAccount has the annotation ``kuberne
 pods may refer only to the Secrets that the ServiceAccount lists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object

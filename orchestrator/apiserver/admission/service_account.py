@@ -1,7 +1,5 @@
 """ServiceAccount: gives each pod a service account and mounts the token of the account."""
 
-from __future__ import annotations
-
 import hashlib
 
 from orchestrator.api.reason import Reason

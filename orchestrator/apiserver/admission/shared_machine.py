@@ -1,7 +1,5 @@
 """Warns of pods that were written for the separate nodes of kind, but share the network of the user's machine."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.features.fields import EMBEDDED_SPECS, POD_SPEC
 from orchestrator.api.schema import Resource

@@ -1,7 +1,5 @@
 """Warns of the writes in kube-system that would configure a program of Kubernetes, but have no effect on Podium."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.meta import STAND_IN_LABEL

@@ -3,8 +3,6 @@
 Such objects are in force before the first request, and the API can neither show nor change them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """DefaultStorageClass: sets the newest default StorageClass on claims that name none."""
 
-from __future__ import annotations
-
 from orchestrator.api.volumes import DEFAULT_CLASS, DEFAULT_CLASS_ANNOTATIONS
 from orchestrator.apimachinery.meta import find_newest_default
 from orchestrator.apiserver.mirror import ObjectMirror

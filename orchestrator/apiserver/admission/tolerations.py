@@ -2,8 +2,6 @@
 
 It runs on updates too: ``spec.tolerations`` is replaced as a whole when a manifest is applied again."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.writes.write import Write
 

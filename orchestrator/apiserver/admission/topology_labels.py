@@ -4,8 +4,6 @@ The cluster's own scheduler already has the nodes in its cache and puts the labe
 of the node for each pod.
 """
 
-from __future__ import annotations
-
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.meta import TOPOLOGY_LABELS
 from orchestrator.apiserver.keys import object_key

@@ -1,7 +1,5 @@
 """Asks the server of an aggregated API for its resources, which also tells whether it is available."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import msgspec

@@ -1,7 +1,5 @@
 """Connections to aggregated API servers: their TLS settings, and the headers that say whose request it is."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Mapping
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Aggregated APIs as their APIServices define them, and as ``HttpServer`` knows them. Pure."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Adds aggregated APIs to the discovery documents of this server. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Adds aggregated APIs to the documents at ``/apis``, ``/apis/GROUP`` and ``/openapi/v3``. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Forwards a request of ``HttpServer`` to the server of an aggregated API, with the identity of the user."""
 
-from __future__ import annotations
-
 from aiohttp import web
 from yarl import URL
 

@@ -4,8 +4,6 @@ An aggregated API server trusts the ``X-Remote-`` headers of a client whose cert
 the front proxy. It reads that authority from the ConfigMap ``kube-system/extension-apiserver-authentication``. Pure.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 

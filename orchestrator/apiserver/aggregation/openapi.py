@@ -1,7 +1,5 @@
 """``/openapi/v2`` with the types of aggregated APIs, which their servers describe at the same path."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 import orjson

@@ -1,7 +1,5 @@
 """Sends requests to aggregated APIs for components of the cluster, as the HTTPS server does for clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 

@@ -4,8 +4,6 @@ Each API has a task that asks its server for the resources, in short intervals u
 APIService's condition ``Available`` when the result changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager, nullcontext

@@ -1,7 +1,5 @@
 """Follows the requests of a server from their arrival to their response, and writes their events."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """One recorded request, and the JSON of its events."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from functools import partial
 from typing import Any

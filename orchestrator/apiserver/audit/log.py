@@ -1,7 +1,5 @@
 """The log file: a thread encodes and writes the events, so that requests wait only for a disk that is far behind."""
 
-from __future__ import annotations
-
 import gzip
 import queue
 import shutil

@@ -1,7 +1,5 @@
 """Audit policies: the first rule that matches a request says how much of it is recorded."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from enum import IntEnum
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The settings of the audit log."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from orchestrator.apiserver.audit.policy import AuditPolicy

@@ -1,7 +1,5 @@
 """Sends audit events to an external service, as ``audit.k8s.io/v1`` lists. API requests never wait for the service."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Sequence

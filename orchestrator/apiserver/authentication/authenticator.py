@@ -1,7 +1,5 @@
 """Authentication by client certificate or service account token, anonymous access, and groups for impersonation."""
 
-from __future__ import annotations
-
 import math
 import ssl
 import time

@@ -1,7 +1,5 @@
 """Bootstrap tokens: ``id.secret``, stored in the Secret ``bootstrap-token-ID`` of ``kube-system``."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import hmac

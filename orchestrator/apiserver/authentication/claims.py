@@ -1,7 +1,5 @@
 """From the claims of a verified token to a user, as the configuration of its issuer says. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 

@@ -4,8 +4,6 @@
 Source: kubernetes.io/docs/reference/access-authn-authz/authentication, "Using Authentication Configuration".
 """
 
-from __future__ import annotations
-
 import re
 import ssl
 from collections.abc import Iterable

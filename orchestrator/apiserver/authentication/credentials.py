@@ -1,7 +1,5 @@
 """Reads credentials and impersonation from the headers of a request. Pure."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 from urllib.parse import unquote

@@ -4,8 +4,6 @@ The verb ``impersonate`` permits every request. Constrained impersonation (KEP-5
 ``impersonate:MODE`` on the identity, and ``impersonate-on:MODE:VERB`` on the resource or path of the request.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Tokens of one OpenID Connect issuer: its keys are discovered with the first token, and cached."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import cached_property
 from typing import Any

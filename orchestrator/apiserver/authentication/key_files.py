@@ -1,7 +1,5 @@
 """Reads the keys of service account tokens from the files that the flags of kube-apiserver name."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from pathlib import Path

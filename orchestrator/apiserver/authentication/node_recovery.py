@@ -4,8 +4,6 @@ Such a certificate authenticates the node for CertificateSigningRequests only, a
 certificate. The authorizer refuses a node that was removed, as it does for a valid certificate.
 """
 
-from __future__ import annotations
-
 import re
 
 from actors import Clock

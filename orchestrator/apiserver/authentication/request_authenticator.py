@@ -1,7 +1,5 @@
 """Authentication, impersonation and web logins, for the requests of ``HttpServer``."""
 
-from __future__ import annotations
-
 import math
 
 import msgspec

@@ -8,8 +8,6 @@ The store has one empty key for each open session, and logging out deletes that 
 the key for service account tokens, so a session survives restarts and works at each API server of the cluster.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import secrets

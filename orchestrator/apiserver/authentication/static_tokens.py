@@ -1,7 +1,5 @@
 """The static bearer tokens of ``--token-auth-file``."""
 
-from __future__ import annotations
-
 import csv
 import hashlib
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Service account tokens: signed JWTs that are bound to a ServiceAccount, pod, Secret or node."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Sequence

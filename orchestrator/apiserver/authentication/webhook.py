@@ -1,7 +1,5 @@
 """Webhook token authentication: sends TokenReviews to an external service, as kube-apiserver does."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections import OrderedDict

@@ -1,7 +1,5 @@
 """Whether a user may do something: the node authorizer, then RBAC."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Asks one authorizer after the other, until one of them allows or denies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 from actors import Clock

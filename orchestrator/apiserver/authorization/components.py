@@ -4,8 +4,6 @@ These permissions apply only inside the cluster's processes. A client with a tok
 more than Kubernetes would give that client.
 """
 
-from __future__ import annotations
-
 from functools import cache
 
 import orjson

@@ -3,8 +3,6 @@
 Source: kubernetes.io/docs/reference/access-authn-authz/authorization, "Using a configuration file".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING

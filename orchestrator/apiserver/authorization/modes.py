@@ -1,7 +1,5 @@
 """The older way to choose authorizers: a list of modes, with at most one webhook."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.apiserver.authorization.configuration import MODES, WEBHOOK, Authorizers, WebhookAuthorizerSettings

@@ -4,8 +4,6 @@ Pure: the API server updates it from its mirror of the store (``put``, ``drop``)
 object's name are cached until a role or binding changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property

@@ -4,8 +4,6 @@
 however often it is authorized.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import msgspec

@@ -4,8 +4,6 @@ Such checks run in synchronous stages, but a webhook or the node authorizer may 
 then raises ``DecisionPending``. The write leaves the queue until the decision has arrived, and repeats the stage.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Creates the objects that a cluster starts with, and updates those that an earlier release wrote."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from actors import Context

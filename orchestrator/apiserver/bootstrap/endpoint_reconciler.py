@@ -5,8 +5,6 @@ a key under ``masterleases/``, attached to a lease in the store. All of them bui
 from the existing keys.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Builds the Endpoints and EndpointSlices of the Service ``default/kubernetes``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import groupby
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Kubernetes' default priority levels and flow schemas, as tables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.apimachinery.encoded import Object, encode

@@ -1,7 +1,5 @@
 """Publishes the Lease by which clients discover an API server, and removes the expired Leases of other servers."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

@@ -4,8 +4,6 @@ Up to the commit b3de7e72, Podium let the owner of a namespace create such objec
 because a backup or a member that is not upgraded yet can bring them back.
 """
 
-from __future__ import annotations
-
 import hashlib
 import tempfile
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """All objects of a new cluster, and the builders of those that are not roles."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.apiregistration import build_built_in_api_services
 from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.apimachinery.encoded import Object

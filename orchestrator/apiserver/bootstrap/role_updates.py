@@ -3,8 +3,6 @@
 Source: ``auth/rbac/reconciliation`` in kubernetes/component-helpers.
 """
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.rbac import PolicyRule, find_uncovered_permissions, subject_key
 from orchestrator.apiserver.bootstrap.roles import AUTO_UPDATE, RBAC

@@ -1,7 +1,5 @@
 """The default roles and bindings: those of Kubernetes, from ``default_roles.json``, and a role for the metrics API."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 from typing import Any

@@ -1,7 +1,5 @@
 """Converts custom objects between versions by the webhook of their definition."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterator, Sequence

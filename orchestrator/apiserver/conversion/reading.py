@@ -3,8 +3,6 @@
 So selectors, pages and responses need not know of the conversion.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

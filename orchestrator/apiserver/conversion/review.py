@@ -3,8 +3,6 @@
 A webhook may change labels and annotations, but no other metadata.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

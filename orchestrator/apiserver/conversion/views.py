@@ -3,8 +3,6 @@
 This applies only to kinds with a conversion webhook, which is called before the plugins look at the objects.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.api.custom.definition import CustomResource

@@ -3,8 +3,6 @@
 The first such request starts the watches of FlowSchemas and PriorityLevelConfigurations.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

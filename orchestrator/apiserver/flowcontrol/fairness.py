@@ -4,8 +4,6 @@ Each running request holds a seat. Without a free seat it waits in its user's qu
 is 429. Watches and members of ``system:masters`` are exempt.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from typing import Protocol

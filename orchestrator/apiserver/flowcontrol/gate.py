@@ -1,7 +1,5 @@
 """Where requests over HTTPS enter the server: each waits for its turn by the priority levels."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apiserver.authorization.authorizer import Authorizer

@@ -5,8 +5,6 @@ floods its queues leaves others a free one. Among the queues the one that was se
 idle seats that others lend as soon as it needs them; kube-apiserver decides on that every ten seconds.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import math

@@ -1,7 +1,5 @@
 """Authorizes a write before the HTTP server reads its body, and holds a concurrency slot while the body arrives."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from typing import Any

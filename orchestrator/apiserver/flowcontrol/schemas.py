@@ -1,7 +1,5 @@
 """Which FlowSchema a request belongs to. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Passes the requests for an aggregated API on to the server of that API."""
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from orchestrator.apimachinery import errors

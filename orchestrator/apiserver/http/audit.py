@@ -1,7 +1,5 @@
 """One HTTPS request as the audit log sees it. Exists only where the server keeps such a log."""
 
-from __future__ import annotations
-
 import gzip
 import ipaddress
 from collections.abc import Awaitable, Mapping

@@ -4,8 +4,6 @@ The machine compares the hash of the certificate authority with the one in its c
 connection that this authority has verified. Every caller sees the same information in the server's certificate.
 """
 
-from __future__ import annotations
-
 import orjson
 from aiohttp import web
 

@@ -1,7 +1,5 @@
 """Reads the query parameter ``timeout``: how long a client wants to wait for the response. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.durations import parse_go_duration
 

@@ -1,7 +1,5 @@
 """The resources that an HTTP server serves: the built-in ones, custom ones, and the APIs of other servers."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from actors import ActorError, Context, Ref

@@ -3,8 +3,6 @@
 Podium still honours the options that prevent a loss: a dry run, orphaning and preconditions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Deprecated resources: every response carries a warning."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import PRERELEASE_APIS, Resource
 from orchestrator.version import find_release_minor

@@ -5,8 +5,6 @@
 and its timestamp.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Authenticates the caller of an HTTPS request, and resolves impersonation."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

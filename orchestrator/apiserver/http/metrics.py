@@ -1,7 +1,5 @@
 """The families of ``/metrics``: components, actors summed by kind, priority levels, certificates, degradations."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 

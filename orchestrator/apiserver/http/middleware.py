@@ -1,7 +1,5 @@
 """The middleware of the HTTP server. Each function takes the next handler and the exchange."""
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from actors import ActorError, AskTimeout

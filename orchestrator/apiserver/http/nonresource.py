@@ -1,7 +1,5 @@
 """The handlers of non-resource paths: health checks, metrics, the token issuer, discovery and OpenAPI."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 

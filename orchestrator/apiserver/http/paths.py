@@ -1,7 +1,5 @@
 """Parses the URL paths of resources."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.client.protocol import Target

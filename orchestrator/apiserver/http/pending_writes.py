@@ -4,8 +4,6 @@ Kubernetes promises neither order. Without this module the event and the list wo
 fewer actors, and a client with a rare race would lose that race most of the time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from functools import cached_property
 

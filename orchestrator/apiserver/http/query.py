@@ -1,7 +1,5 @@
 """Converts query parameters to request options."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 

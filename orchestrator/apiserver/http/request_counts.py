@@ -1,7 +1,5 @@
 """Counts the requests of each client, for ``podium bench``. Nothing is counted before ``CountRequests``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from http import HTTPStatus
 

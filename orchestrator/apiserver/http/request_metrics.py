@@ -1,7 +1,5 @@
 """The ``apiserver_request_*`` metrics of HTTP requests, with the names, labels and buckets of kube-apiserver."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from http import HTTPStatus

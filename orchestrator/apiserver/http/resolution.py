@@ -3,8 +3,6 @@
 As in Kubernetes, only a caller who is permitted to send a request learns that the request is not served or invalid.
 """
 
-from __future__ import annotations
-
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors

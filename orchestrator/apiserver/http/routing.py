@@ -1,7 +1,5 @@
 """Routes, middleware, and the router that finds the handler of an HTTP request."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass

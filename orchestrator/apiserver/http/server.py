@@ -4,8 +4,6 @@ It holds no cluster state, so it can restart at any time and can run in another 
 events of the watches that it serves.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Ends open requests, such as watches and terminals, when their web session ends or their node is deleted."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from typing import NamedTuple

@@ -1,8 +1,6 @@
 """The requests of an HTTP server that run until somebody ends them: watches, logs, exec, port-forward and proxied
 requests."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

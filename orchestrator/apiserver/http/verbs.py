@@ -1,7 +1,5 @@
 """Which verb an HTTP request for a resource is, and the kind of its body."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from orchestrator.api.schema import Resource

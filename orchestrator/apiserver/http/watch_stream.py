@@ -1,7 +1,5 @@
 """Serves a watch: a response of events until its timeout, an error or the client's disconnect."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

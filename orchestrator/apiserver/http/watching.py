@@ -4,8 +4,6 @@ Each watch has its own actor, which receives the events under credit-based flow 
 therefore delays only its own watch.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence

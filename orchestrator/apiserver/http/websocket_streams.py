@@ -1,7 +1,5 @@
 """Watches and logs over WebSocket. Browsers need it: they open only six HTTP connections to a server at a time."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from typing import Any

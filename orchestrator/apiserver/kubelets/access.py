@@ -4,8 +4,6 @@ A client has a certificate of the cluster's CA or a bearer token; nobody is anon
 which subresource of the Node the client needs permission for.
 """
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from orchestrator.apimachinery.encoded import Object

@@ -3,8 +3,6 @@
 It has the containers, the networks of the pods, and the machine as the container ``/``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

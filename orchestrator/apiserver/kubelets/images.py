@@ -1,7 +1,5 @@
 """Serves the images of a node, for ``podium image``. Not part of the Kubernetes kubelet's API."""
 
-from __future__ import annotations
-
 import msgspec
 import orjson
 from aiohttp import web

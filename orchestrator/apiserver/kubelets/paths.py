@@ -3,8 +3,6 @@
 Errors are plain text, as those of the Kubernetes kubelet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Makes ``/metrics`` and ``/metrics/resource`` of a kubelet, with the names and labels of Kubernetes. Pure."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 

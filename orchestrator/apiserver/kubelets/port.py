@@ -3,8 +3,6 @@
 Until the first client connects there is only the listening socket: certificate and HTTP server are made then.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Serves logs, exec, attach, port-forward and image archives to an API server on another machine, over a WebSocket."""
 
-from __future__ import annotations
-
 import msgspec
 from aiohttp import WSMsgType, web
 

@@ -1,7 +1,5 @@
 """Makes the kubelet's ``Summary`` (``stats/v1alpha1``). Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Serves ``/logs/``, the logs of a node's machine. The node decides whether they may be read."""
 
-from __future__ import annotations
-
 from aiohttp import web
 
 from actors import Actor, Ref

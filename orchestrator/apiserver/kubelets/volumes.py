@@ -1,7 +1,5 @@
 """Serves the requests for the directories of local volumes, which the provisioner sends to a joined node."""
 
-from __future__ import annotations
-
 import msgspec
 from aiohttp import web
 

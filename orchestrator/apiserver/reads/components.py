@@ -4,8 +4,6 @@ It has the store, under the name of kube-apiserver's first etcd server. The sche
 without a health endpoint, which the API server knows nothing about.
 """
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import EncodedObject, encode
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.call import Call, stored_object_response

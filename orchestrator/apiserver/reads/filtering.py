@@ -3,8 +3,6 @@
 Each event contains the previous value. This shows whether an object enters or leaves the selection, without any state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, assert_never
 

@@ -1,7 +1,5 @@
 """GET of one object."""
 
-from __future__ import annotations
-
 from orchestrator.apiserver.call import Call, stored_object_response
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.client.protocol import Response

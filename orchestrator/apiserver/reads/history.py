@@ -1,7 +1,5 @@
 """The earlier versions of one object, as far back as they are recorded, or else as the store keeps them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ Encoding and decoding a message holds the event loop for a time that grows with 
 an ``item_receiver``, the API server therefore sends a long list ahead in slices, and then a response without items.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from itertools import accumulate
 

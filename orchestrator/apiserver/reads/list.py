@@ -1,7 +1,5 @@
 """LIST, page by page. Objects are decoded only where a selector needs it."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject

@@ -4,8 +4,6 @@ The request passes the same flow control, auditor and authorizer as a message. W
 have to wait, the reader declines before it has any effect, and the HTTP server sends the message.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

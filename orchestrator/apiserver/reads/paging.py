@@ -3,8 +3,6 @@
 The format is Kubernetes' own: ``{"v":"meta.k8s.io/v1","rv":N,"start":"..."}`` in base64url without padding.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import string

@@ -1,7 +1,5 @@
 """GET and LIST at an earlier time: the same reads, from the recorded history in place of the store."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Mapping, Sequence
 from typing import cast
 

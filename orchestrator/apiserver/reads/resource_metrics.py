@@ -3,8 +3,6 @@
 A list contains the pods and nodes that the request selects and that have measurements.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The fields that field selectors support for each built-in kind, as in Kubernetes' conversions of field labels."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 NAME = "metadata.name"

@@ -1,7 +1,5 @@
 """Label and field selectors of a request, split into terms for the store's index and a filter for the rest."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Sequence

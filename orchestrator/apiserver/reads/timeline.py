@@ -1,7 +1,5 @@
 """The changes of all objects, or of those in a namespace, as far back as they are recorded."""
 
-from __future__ import annotations
-
 from actors import Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apiserver.authorization.authorizer import Authorizer

@@ -6,8 +6,6 @@ belonged to somebody else, so its history needs the permission in the whole clus
 A Secret is changed or deleted so that its value is gone. Former values therefore need ``get`` on ``secrets/history``.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from actors import Ref, Refused

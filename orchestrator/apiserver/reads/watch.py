@@ -5,8 +5,6 @@ current state, the response contains the objects, and the frames continue from t
 begins at a revision has no credit at first, because the HTTP server decides when its backlog is encoded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 import msgspec

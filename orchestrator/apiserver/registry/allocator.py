@@ -4,8 +4,6 @@ The mirrored Services say what is in use, so there is no second record that coul
 the time between the allocation and the commit of the Service.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import random
 from itertools import chain

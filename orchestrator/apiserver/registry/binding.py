@@ -1,7 +1,5 @@
 """``pods/binding``: the scheduler's decision becomes ``spec.nodeName``, once."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.custom.catalog import ResourceCatalog

@@ -9,8 +9,6 @@ Neither subresource is served: they exist only in the rules of roles. A missing 
 not a 403. Source: ``pkg/registry/resource/utils.go`` in kubernetes/kubernetes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """What the kinds of ``resource.k8s.io`` need of the server: the time of taints, and the label for admin access."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.groups.devices.allocation import allocation_results

@@ -1,7 +1,5 @@
 """``pods/ephemeralcontainers``: containers for debugging, which can be added to a pod but not removed."""
 
-from __future__ import annotations
-
 from orchestrator.api.pod.validation import validate_changed_pod
 from orchestrator.api.strategy import restore_user_metadata
 from orchestrator.apimachinery.differences import format_refused_changes

@@ -1,7 +1,5 @@
 """Prevents privilege escalation: the checks on roles and role bindings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from orchestrator.apimachinery import errors

@@ -4,8 +4,6 @@ An eviction stores nothing itself. It takes a disruption from the budget's statu
 like any other.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 import msgspec

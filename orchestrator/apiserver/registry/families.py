@@ -3,8 +3,6 @@
 The rules and messages are those of Kubernetes, whose Services have one address or one of each family.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.apimachinery.encoded import Object

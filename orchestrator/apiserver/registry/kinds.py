@@ -1,7 +1,5 @@
 """Kinds that need more of the server than their rules: what is checked or reserved before they are validated."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.api.custom.catalog import ResourceCatalog

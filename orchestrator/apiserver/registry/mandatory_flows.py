@@ -1,7 +1,5 @@
 """Keeps the specs of the FlowSchemas and priority levels that the API server depends on."""
 
-from __future__ import annotations
-
 from orchestrator.api.table_cells import name_of
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.field import invalid

@@ -1,7 +1,5 @@
 """The author of an admission policy or binding must be allowed to read its parameters, which a policy can reveal."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object

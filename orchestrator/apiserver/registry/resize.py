@@ -1,7 +1,5 @@
 """``pods/resize``: changes the CPU and memory of containers while they run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.features.declared import MEMORY_VOLUME_RESIZE

@@ -1,7 +1,5 @@
 """Reviews: questions about who somebody is and what they may do, answered and never stored."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.api.access_reviews import validate_access_review

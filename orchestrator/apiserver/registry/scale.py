@@ -1,7 +1,5 @@
 """The ``scale`` subresource: reads and writes the replicas of a workload as an ``autoscaling/v1`` Scale."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.codec.type_check import check_and_prune

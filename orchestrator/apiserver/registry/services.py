@@ -1,7 +1,5 @@
 """Assigns cluster addresses and node ports to a Service before it is stored."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Callable
 

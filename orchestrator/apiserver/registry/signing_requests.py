@@ -1,7 +1,5 @@
 """CertificateSigningRequests: records the requesting user, and checks the permission to approve or sign."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 

@@ -1,7 +1,5 @@
 """Warns about a Secret of type ``kubernetes.io/tls`` whose certificate and key cannot serve TLS."""
 
-from __future__ import annotations
-
 import base64
 import re
 

@@ -1,7 +1,5 @@
 """``serviceaccounts/token``: a token for a service account, which can be bound to a pod, a secret or a node."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Rules of the ``proxy`` subresources: the form of names, the port that a name selects, and allowed addresses. Pure."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ Only addresses that a stored Pod has are returned. An address that somebody wrot
 ignored unless the pod it refers to has it.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The hold that a server with fault injection has on a stream to a node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Protocol

@@ -1,7 +1,5 @@
 """What exec and attach have in common over all protocols: the request to the kubelet, and the result for the client."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from aiohttp import web

@@ -4,8 +4,6 @@ Each request has its own connection to the backend. When the client disconnects,
 which closes that connection.
 """
 
-from __future__ import annotations
-
 import posixpath
 import ssl
 from urllib.parse import quote

@@ -1,7 +1,5 @@
 """The headers that a proxied request and its response keep. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from multidict import CIMultiDict, CIMultiDictProxy

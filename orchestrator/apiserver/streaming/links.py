@@ -4,8 +4,6 @@ A link to another host or with a relative path stays as it is. A link with an ab
 ``proxy`` subresource in front. In HTML this applies to the attributes that contain a URL.
 """
 
-from __future__ import annotations
-
 import html
 import zlib
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Finds the kubelet of a pod and selects the container for logs, exec and attach."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

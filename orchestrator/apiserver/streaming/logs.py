@@ -1,7 +1,5 @@
 """Serves ``pods/log``, as chunked text or over WebSocket."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from aiohttp import web

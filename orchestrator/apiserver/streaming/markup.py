@@ -5,8 +5,6 @@ the search. Python's ``html.parser`` needs quadratic time: almost a minute for s
 could serve.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Generator, Iterator
 

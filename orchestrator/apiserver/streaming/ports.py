@@ -1,7 +1,5 @@
 """port-forward over SPDY or WebSocket. kubectl tunnels SPDY through a WebSocket; others use two channels per port."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine
 from typing import Any, Protocol

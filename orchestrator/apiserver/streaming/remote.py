@@ -4,8 +4,6 @@
 stdin. The oldest protocols, ``channel.k8s.io`` and its base64 variant, send errors on channel 3 as plain text.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 from typing import Any

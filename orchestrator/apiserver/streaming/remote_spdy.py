@@ -3,8 +3,6 @@
 From ``v4`` on, the result is a ``Status``; before, it is the text of a failure. ``v3`` adds the size of the terminal.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping
 

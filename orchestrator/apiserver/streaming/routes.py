@@ -3,8 +3,6 @@
 The protocols are imported at their first request, so that the server starts sooner.
 """
 
-from __future__ import annotations
-
 from urllib.parse import quote as url_quote
 
 from aiohttp import web

@@ -1,7 +1,5 @@
 """The API server's end of a session with a kubelet: queues output and limits input by flow control."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, assert_never
 

@@ -1,7 +1,5 @@
 """A client's connection that has switched from HTTP to SPDY."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Any, Self, cast
 

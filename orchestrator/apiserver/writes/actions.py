@@ -1,7 +1,5 @@
 """What each verb does to which kind: the row of a kind and subresource, or that of any kind."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 import msgspec

@@ -8,8 +8,6 @@ each other. When another server has allocated meanwhile, the transaction fails, 
 write starts again.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager

@@ -1,8 +1,6 @@
 """The records by which ``template_cache`` recognizes equal writes. A ``Write`` and its ``Plan`` refer to these
 records."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 
 import msgspec

@@ -1,7 +1,5 @@
 """The last stage before the commit: turns an admitted and valid object into a change of the store."""
 
-from __future__ import annotations
-
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part

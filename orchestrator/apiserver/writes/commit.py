@@ -4,8 +4,6 @@ Nothing else in the API server knows what the store responds: conflicts, retries
 write that takes a cluster address or a node port is committed through ``allocation_guard``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """POST of a new object."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.call import Call

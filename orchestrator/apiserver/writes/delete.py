@@ -1,7 +1,5 @@
 """DELETE: the object is marked, or removed when neither a finalizer nor a grace period holds it."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.api.custom.catalog import ResourceCatalog, is_established

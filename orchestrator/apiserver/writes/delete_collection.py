@@ -1,7 +1,5 @@
 """DELETE of a collection: each object that a list finds is deleted by a write of its own."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 
 import msgspec

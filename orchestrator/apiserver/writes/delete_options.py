@@ -1,7 +1,5 @@
 """The options of a delete: those of the query, overridden by the ``DeleteOptions`` in the body."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.codec.type_check import check_and_prune

@@ -4,8 +4,6 @@ A message has one request, or the requests of one or many clients. Each is autho
 had come alone. Writes go to the queue together; other requests of a batch are served after its writes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple

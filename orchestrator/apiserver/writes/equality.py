@@ -1,7 +1,5 @@
 """Pure functions that compare two versions of an object."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 
 

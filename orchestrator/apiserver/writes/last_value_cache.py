@@ -5,8 +5,6 @@ therefore only be used for a change that is conditional on its revision. The ser
 nothing changes, only after a fresh read (``queue``).
 """
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.interned import intern_revision

@@ -3,8 +3,6 @@
 Each copy fills the placeholders with its own strings.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any

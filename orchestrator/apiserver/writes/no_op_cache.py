@@ -8,8 +8,6 @@ A server-side apply of a custom object is idempotent, so even the apply that cha
 repeat their apply as soon as they see its own watch event.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import OrderedDict
 from collections.abc import Sequence

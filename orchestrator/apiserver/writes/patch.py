@@ -1,7 +1,5 @@
 """PATCH: a patch document is applied to the current object; server-side apply merges what a manager wants to own."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import orjson

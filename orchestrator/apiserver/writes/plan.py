@@ -3,8 +3,6 @@
 ``WritePipeline._list_stages`` has the stages in their order, each with its conditions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import NamedTuple

@@ -14,8 +14,6 @@
   Each processes a bounded number of batches at a time; a batch is a group of writes that are committed together.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Iterable, Sequence

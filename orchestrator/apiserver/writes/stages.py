@@ -6,8 +6,6 @@ admission stages, by ``WritePipeline.admit_without_storing``. What each kind of 
 ``_build_requested_object`` and ``_apply_to_stored_object`` is in ``actions``.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Clients send the whole object back, and its spec is most of it. What is neither 
 current object.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Decodes the stored value that a write changes. The fields outside the metadata keep their stored order."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object, decode_part

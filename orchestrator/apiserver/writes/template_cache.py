@@ -12,8 +12,6 @@ only timestamp is treated as another placeholder. A template is used only if eve
 ``repeatable``.
 """
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Hashable

@@ -1,7 +1,5 @@
 """PUT: the body replaces the current object. Also has the checks that all changes of an existing object share."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery import errors

@@ -1,7 +1,5 @@
 """Validates an object by the rules of its kind."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.api.custom.catalog import ResourceCatalog

@@ -1,8 +1,6 @@
 """``Write``, the state of a write from its request to its commit; ``WriteAction`` and ``WritePlan`` describe a kind of
 write."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from enum import StrEnum

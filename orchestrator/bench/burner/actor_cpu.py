@@ -1,7 +1,5 @@
 """Samples the CPU time of each class of actor, in all processes of a temporary cluster."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The benchmark's requests to a cluster: discovery, paged lists, and retries of requests that came too early."""
 
-from __future__ import annotations
-
 import asyncio
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Chooses what one cycle of ``churnConfig`` deletes and creates again."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Collection, Sequence

@@ -1,7 +1,5 @@
 """Deletes the namespaces and objects that a job of the same name has created, in this run or an earlier run."""
 
-from __future__ import annotations
-
 import asyncio
 
 from orchestrator.bench.burner.api import CONFLICT, NOT_FOUND, ClusterApi, find_target

@@ -8,8 +8,6 @@ It then replies to each line with a line. The ``question`` of a line is one of t
 - ``requests``: the requests of the operators so far.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Runs one job: sends its requests at the job's rate, and waits for the objects."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time

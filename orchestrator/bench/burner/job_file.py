@@ -5,8 +5,6 @@ The names and defaults are those of kube-burner 2. The job type ``apply`` and th
 Podium's additions.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterator, Sequence

@@ -3,8 +3,6 @@
 A pod's latencies begin at the request for the object that owns the pod, directly or through other owners.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_right
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """The figures of a run that ``podium bench compare`` can compare."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial

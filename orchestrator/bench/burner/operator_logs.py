@@ -1,7 +1,5 @@
 """Reads the end of an operator's log, and keeps the log beyond the run."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

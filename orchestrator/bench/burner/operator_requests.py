@@ -1,7 +1,5 @@
 """The requests that the operators send during a job, as the temporary cluster counts them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 

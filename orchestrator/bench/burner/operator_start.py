@@ -4,8 +4,6 @@ The API server's metrics count the open watches of each resource. A count above 
 taken as an operator's watch.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """Starts a temporary cluster with simulated nodes in a process of its own, so that the client does not slow it down."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress

@@ -1,7 +1,5 @@
 """Renders every object and patch of a job file before the run, so that templates cost no measured time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

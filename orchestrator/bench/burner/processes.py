@@ -1,7 +1,5 @@
 """Runs operators beside a benchmark, and reads the CPU time of processes from /proc."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """Decides which stages an object has reached, and whether a job can stop waiting for the object."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Formats the results of a run as text and as one HTML page."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from html import escape
 from itertools import groupby

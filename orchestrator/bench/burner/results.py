@@ -1,7 +1,5 @@
 """The results of a run. The JSON report has these fields. Times are in seconds, and None means "not measured"."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec import Struct

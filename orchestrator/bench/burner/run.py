@@ -1,7 +1,5 @@
 """One run of a job file: connects to the cluster, starts the operators, and runs the jobs in order."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """Waits for the objects that ``waitOptions`` selects in place of a job's own, such as the children of an operator."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Sequence

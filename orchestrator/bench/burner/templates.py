@@ -1,7 +1,5 @@
 """The Go templates of job files and objects, with kube-burner's rule that a missing key is an error."""
 
-from __future__ import annotations
-
 import math
 import os
 import random

@@ -1,7 +1,5 @@
 """Watches the objects of one kind, and records when each object reached each stage, by the client's clock."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import suppress

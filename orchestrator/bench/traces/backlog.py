@@ -1,7 +1,5 @@
 """Holds pods for which no node has room, and finds the oldest pod that fits into freed room."""
 
-from __future__ import annotations
-
 import heapq
 
 import numpy as np

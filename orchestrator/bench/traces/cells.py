@@ -1,7 +1,5 @@
 """Parses the numbers of a trace, with decimal commas, digit groups and units. Errors are ``ValueError``s."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Plays a trace on an embedded cluster, where each pod passes the API server, the store and a kubelet."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Decides which column of a table gives which value, from the headers and from ``--column``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ The engine's queue tries a waiting pod of each size whenever a pod ends, which t
 After too many failed attempts, pods for which no node has room therefore wait in a ``Backlog`` until a node has room.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 import random

@@ -1,7 +1,5 @@
 """The errors of a trace."""
 
-from __future__ import annotations
-
 
 class TraceError(Exception):
     """A trace cannot be read. The message names the cause and, where they are known, the row and the column."""

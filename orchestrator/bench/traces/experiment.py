@@ -1,7 +1,5 @@
 """Plays one trace with several schedulers or numbers of nodes. Long playbacks run in one process for each core."""
 
-from __future__ import annotations
-
 import logging
 import multiprocessing
 import signal

@@ -1,7 +1,5 @@
 """Rewrites the cells of well-known traces whose meaning the headers do not tell: Slurm's and Alibaba's."""
 
-from __future__ import annotations
-
 import re
 from decimal import Decimal
 

@@ -1,7 +1,5 @@
 """The Nodes and the specs of the Pods that both players give to the scheduler."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.bench.traces.pools import GPU_RESOURCE, NodePool, format_resources
 from orchestrator.bench.traces.trace import Resources

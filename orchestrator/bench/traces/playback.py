@@ -1,7 +1,5 @@
 """Plays a trace in virtual time, and records when and where each pod runs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Node pools: the equal nodes that one ``--nodes`` option describes, or the equal rows of a file."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Sequence

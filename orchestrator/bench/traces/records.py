@@ -1,7 +1,5 @@
 """The result of playing a trace: when and where each pod ran."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 

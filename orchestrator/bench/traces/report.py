@@ -1,7 +1,5 @@
 """Presents the playbacks of a trace as a table, as JSON and as a page with charts. Pure."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

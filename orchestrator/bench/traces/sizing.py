@@ -1,7 +1,5 @@
 """Searches for the smallest number of nodes with which the pods of a trace start soon enough."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence

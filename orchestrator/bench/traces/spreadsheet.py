@@ -1,7 +1,5 @@
 """Reads a table from a CSV file as spreadsheets save it, with any usual delimiter."""
 
-from __future__ import annotations
-
 import csv
 import gzip
 import io

@@ -1,7 +1,5 @@
 """Computes the waiting times, the packing and the cost of a playback. Pure."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

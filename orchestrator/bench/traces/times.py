@@ -1,7 +1,5 @@
 """Parses the columns of a trace that hold points in time: offsets, times of day or dates."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from datetime import UTC, datetime

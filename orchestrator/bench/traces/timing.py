@@ -3,8 +3,6 @@
 Within one instant, the scheduler's own timers come first, then all pods that end, and then the arrivals one by one.
 """
 
-from __future__ import annotations
-
 from orchestrator.bench.traces.trace import TracePod
 from orchestrator.scheduler.queue import UNSCHEDULABLE_SECONDS
 

@@ -1,7 +1,5 @@
 """A trace: the arrival, the duration and the resource requests of each pod, read from a CSV file."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

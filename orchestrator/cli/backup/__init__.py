@@ -12,8 +12,6 @@ In reading order:
 ``orchestrator.daemon.backup_scheduler`` runs ``podium backup create`` on a schedule.
 """
 
-from __future__ import annotations
-
 import argparse
 from datetime import UTC, datetime
 from pathlib import Path

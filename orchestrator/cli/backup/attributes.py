@@ -3,8 +3,6 @@
 A rootless engine gives containers other IDs than the machine has. ``engine_program`` also runs this module.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Creates a backup. The state is saved before the volumes, so every volume that the state names already exists."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Generator
 from contextlib import closing

@@ -4,8 +4,6 @@ A key file has one key on each line: a private key (``AGE-SECRET-KEY-1...``) or 
 are enough to encrypt.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator
 from pathlib import Path

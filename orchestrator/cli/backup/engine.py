@@ -1,7 +1,5 @@
 """Lets the container engine do what an ordinary user may not do with the files of other users in volumes."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -3,8 +3,6 @@
 The container has only the standard library and the modules in ``engine.PROGRAM_MODULES``.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """The error and the warnings of ``podium backup``."""
 
-from __future__ import annotations
-
 import sys
 
 

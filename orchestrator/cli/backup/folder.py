@@ -1,7 +1,5 @@
 """The interface of a place that keeps archives."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import IO, NamedTuple, Protocol

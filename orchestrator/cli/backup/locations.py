@@ -1,7 +1,5 @@
 """The places where archives are kept, their names, and their retention."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import socket

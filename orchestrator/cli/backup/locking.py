@@ -1,7 +1,5 @@
 """Lets the backups and restores of one data directory run one after another."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The layout of a backup: a gzip-compressed tar archive whose paths are those of the restored data directory."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.cli.backup.attributes import IdMaps

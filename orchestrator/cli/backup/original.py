@@ -1,7 +1,5 @@
 """The cluster that a backup was taken from: finds its members that still run, and stops them on request."""
 
-from __future__ import annotations
-
 import socket
 import tempfile
 import time

@@ -4,8 +4,6 @@ Keys, settings and state belong to the owner of the data directory, also if root
 keep the owners that containers saw, or the restore fails.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 import shutil

@@ -4,8 +4,6 @@
 shrinks while it is read, and follows a symbolic link that a running pod puts in place of a file.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -5,8 +5,6 @@ renamed into place while a marker file keeps ``podium up`` from starting, so a c
 looks whole. Nothing is deleted: the entries that are in the way are moved aside.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

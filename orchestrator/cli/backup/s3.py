@@ -1,7 +1,5 @@
 """Keeps archives in S3-compatible storage. Credentials and region come from the AWS SDK's usual sources."""
 
-from __future__ import annotations
-
 import hashlib
 import tempfile
 from base64 import b64encode

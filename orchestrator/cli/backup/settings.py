@@ -1,7 +1,5 @@
 """The settings of a cluster as files for an archive, rewritten so that they work in any data directory."""
 
-from __future__ import annotations
-
 import copy
 import json
 from dataclasses import dataclass, replace

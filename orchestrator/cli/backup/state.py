@@ -1,7 +1,5 @@
 """Takes a snapshot of a cluster's store: from a running daemon, from the logs on disk, or from its etcd."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

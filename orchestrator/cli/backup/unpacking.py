@@ -5,8 +5,6 @@ Instead, nothing is ever written through a link or over an existing entry: the p
 that the extraction itself has created.
 """
 
-from __future__ import annotations
-
 import gzip
 import os
 import stat

@@ -1,7 +1,5 @@
 """The local volumes of a backup: those that this machine holds, those that it lacks, and restoring only volumes."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,8 +1,6 @@
 """``podium bench``: ``options`` declares and checks the options of the benchmarks ``run``, ``compare`` and
 ``reconcile``, each of which has a module."""
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import signal

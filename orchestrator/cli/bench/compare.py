@@ -1,7 +1,5 @@
 """``podium bench compare``: runs two configurations in turn, and says whether their difference is real."""
 
-from __future__ import annotations
-
 import argparse
 import copy
 import json

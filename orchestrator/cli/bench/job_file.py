@@ -1,7 +1,5 @@
 """``podium bench run``: runs a kube-burner job file, and reports rates, latencies and CPU time."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import shlex

@@ -1,7 +1,5 @@
 """The options of ``podium bench``. An option that would have no effect is refused."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import os

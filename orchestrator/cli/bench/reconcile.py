@@ -4,8 +4,6 @@ The cluster has simulated nodes, its log on disk with fsync, and all components 
 own process, uses HTTPS and watches every pod. After each phase it lists all objects again to check their number.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

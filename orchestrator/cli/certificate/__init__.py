@@ -6,8 +6,6 @@ seconds, and passes rotated keys on to the members on other machines.
 Modules: ``check``, ``rotate`` and ``folders`` (finds the key directories).
 """
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

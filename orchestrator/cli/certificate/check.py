@@ -1,7 +1,5 @@
 """``podium certificate check``: the state of every certificate and key in a data directory. It changes nothing."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator

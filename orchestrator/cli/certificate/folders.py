@@ -1,7 +1,5 @@
 """Finds the key directories in a data directory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.daemon import datadir

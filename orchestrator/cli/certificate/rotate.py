@@ -1,7 +1,5 @@
 """``podium certificate rotate``: renews certificates, and begins or finishes the rotation of a shared key."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import os

@@ -1,7 +1,5 @@
 """Points to the named clusters when a command has used the default cluster, which does not run."""
 
-from __future__ import annotations
-
 import argparse
 from contextlib import suppress
 

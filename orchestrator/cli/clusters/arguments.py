@@ -1,7 +1,5 @@
 """The arguments that select a cluster of this machine: ``NAME``, ``--cluster NAME`` and ``--data-dir DIR``."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Makes a cluster that has just started the one that kubectl and the verbs reach."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

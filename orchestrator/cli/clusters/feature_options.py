@@ -1,7 +1,5 @@
 """The options of ``podium up`` and ``podium test`` that select the Kubernetes version, feature gates and APIs."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The entries of a data directory that ``podium reset`` deletes and a restore moves aside."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``podium list``: the default cluster and the named clusters of this user."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -4,8 +4,6 @@ For each Tab key, the script runs ``podium`` with the command line in environmen
 ``complete_command_line``, which leaves the protocol to argcomplete. ``names`` asks the cluster for names.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 from collections.abc import Callable, Mapping

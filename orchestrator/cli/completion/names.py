@@ -1,7 +1,5 @@
 """Completes the names of clusters, contexts, resource types, objects and containers. A failure gives no completions."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import time

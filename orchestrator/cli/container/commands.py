@@ -1,7 +1,5 @@
 """What ``podium down``, ``reset``, ``status``, ``list`` and ``logs`` do for a daemon in a container."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

@@ -1,7 +1,5 @@
 """The container and the volume of one cluster. All methods raise ``EngineError`` if the engine does not answer."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

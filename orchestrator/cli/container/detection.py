@@ -1,7 +1,5 @@
 """Decides whether the daemon of a cluster runs in a container. Only a new cluster depends on the current engine."""
 
-from __future__ import annotations
-
 import http.client
 import os
 import socket

@@ -1,7 +1,5 @@
 """Sends requests to an engine with the ``docker`` command, which knows contexts, TLS, SSH and registry credentials."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -3,8 +3,6 @@
 The tag contains a digest of the files. A command therefore always starts a daemon of its own version.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import os

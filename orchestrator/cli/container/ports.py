@@ -1,7 +1,5 @@
 """Chooses the ports of the engine's machine at which a cluster's API, Ingresses and node ports are published. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Set
 from itertools import chain

@@ -1,7 +1,5 @@
 """The file ``container.json``, which tells the commands where the daemon of a data directory runs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """Packs the settings of a cluster, and the files that they name, for the daemon in the container."""
 
-from __future__ import annotations
-
 import copy
 import io
 import json

@@ -3,8 +3,6 @@
 Every start replaces the stopped container and keeps the volume, so new settings and a new version of Podium apply.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import secrets

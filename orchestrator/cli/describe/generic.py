@@ -1,7 +1,5 @@
 """Describes an object of any kind by its nested fields. A Secret shows only the sizes of its values."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Describes a node, its pods and the resources that they request."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Layout of ``podium describe``: aligned labels, nested maps and tables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any

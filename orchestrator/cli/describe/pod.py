@@ -1,7 +1,5 @@
 """Describes a pod."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Describes the parts that pods and pod templates share: containers, volumes, node selectors, tolerations."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Describes Deployments, ReplicaSets, StatefulSets, DaemonSets, Jobs and ReplicationControllers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@
 which change nothing. ``pod_network`` runs ``pod_probe`` in temporary pods.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 from collections import Counter

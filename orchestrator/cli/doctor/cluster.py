@@ -1,7 +1,5 @@
 """Checks the cluster in a data directory: its daemons, its health, and whether kubectl reaches it."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Checks a cluster whose daemon runs in a container, or will run in one. This machine's kernel does not matter."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

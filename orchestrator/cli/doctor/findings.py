@@ -1,7 +1,5 @@
 """The result of one check of ``podium doctor``."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Checks whether this machine and this user can run a cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

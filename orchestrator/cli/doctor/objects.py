@@ -1,7 +1,5 @@
 """Finds the objects that an earlier release stored and that Kubernetes would refuse."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.ratcheting import list_tolerated_errors

@@ -1,7 +1,5 @@
 """Measures from inside a pod what the pod reaches. Two pods run the machine's Python in a temporary namespace."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """``podium explore``: finds the bugs of an unmodified operator. ``orchestrator.testing.explore`` makes the search."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import signal

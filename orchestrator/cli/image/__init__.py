@@ -4,8 +4,6 @@
 the nodes that need it. Nodes that share their images, such as all those of one Docker engine, get one copy.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 

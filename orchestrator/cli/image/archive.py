@@ -4,8 +4,6 @@ An OCI layout gets the file ``manifest.json``, which lists configuration, layers
 and configurations stay as they are.
 """
 
-from __future__ import annotations
-
 import json
 import tarfile
 import tempfile

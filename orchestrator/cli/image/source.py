@@ -1,7 +1,5 @@
 """Finds an image by what the user gave: a file, a directory, standard input, or a name in the Docker engine."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import sys

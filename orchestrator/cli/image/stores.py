@@ -1,7 +1,5 @@
 """The places where the nodes of a cluster keep their images."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any

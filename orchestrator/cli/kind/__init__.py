@@ -12,8 +12,6 @@ In reading order:
 As with kind, standard output has only the data that scripts read. All other text goes to standard error.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 from collections.abc import Callable

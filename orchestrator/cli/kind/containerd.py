@@ -1,7 +1,5 @@
 """Translates the registry mirrors in ``containerdConfigPatches``. Docker pulls the images in place of containerd."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterator
 from typing import Any

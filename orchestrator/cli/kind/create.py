@@ -1,7 +1,5 @@
 """``podium kind create cluster``: translates the configuration, and runs ``podium up`` with the result."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex

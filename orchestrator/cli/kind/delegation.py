@@ -1,7 +1,5 @@
 """Runs other commands of Podium in this process."""
 
-from __future__ import annotations
-
 import argparse
 import importlib
 import io

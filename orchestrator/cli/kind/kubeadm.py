@@ -1,7 +1,5 @@
 """Translates the patches of kubeadm's configuration, which Podium has not, setting by setting."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Writes a program named ``kind`` that runs ``podium kind``."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex

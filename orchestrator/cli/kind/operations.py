@@ -1,7 +1,5 @@
 """The commands of kind other than ``create cluster``. Each raises ``CommandError``."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import platform

@@ -4,8 +4,6 @@ A cluster belongs to the command if its data directory has ``KIND_NAME_FILE``, w
 Kubeconfig entries are recognized by their certificates and their data directory, and never by their names.
 """
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json

@@ -1,7 +1,5 @@
 """What a configuration of kind means for Podium: settings, notes and refusals."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -4,8 +4,6 @@ NodePorts answer at 127.0.0.1 by themselves, and so do the host ports of the fir
 ``portMappings`` is empty. Every other mapping becomes an entry of that setting.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

@@ -1,7 +1,5 @@
 """Gives a new cluster the node labels and the StorageClass of a kind cluster."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Reads a configuration file of kind, in the version ``v1alpha4``. As with kind, an unknown field is an error."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 from typing import Any, Literal

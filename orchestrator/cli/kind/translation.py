@@ -1,7 +1,5 @@
 """Translates a configuration of kind. Each field takes effect, gets a note, or is refused."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter

@@ -3,8 +3,6 @@
 A setting belongs here only if no value of it restricts access or changes the objects that a client sees.
 """
 
-from __future__ import annotations
-
 from fnmatch import fnmatchcase
 
 from orchestrator.cli.kind.plan import ClusterPlan

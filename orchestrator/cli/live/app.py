@@ -1,7 +1,5 @@
 """The live view on the terminal."""
 
-from __future__ import annotations
-
 import http.client
 import threading
 from collections.abc import Callable, Iterator

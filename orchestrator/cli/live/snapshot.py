@@ -1,7 +1,5 @@
 """One snapshot of the cluster: tables as the server formats them, with usage added."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

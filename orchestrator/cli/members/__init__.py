@@ -8,8 +8,6 @@ steps for a machine that was in the cluster before, and ``repair`` brings back a
 ``etcd_access`` is the further step of a join on etcd.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Collection

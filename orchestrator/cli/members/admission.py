@@ -1,7 +1,5 @@
 """Asks a cluster to admit a new member, and prepares the data directory of that member."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Sequence

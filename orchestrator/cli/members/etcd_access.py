@@ -1,7 +1,5 @@
 """Proves to a cluster on etcd that a joining machine may write to that etcd with its own credentials."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """``podium join --control-plane``: make this machine a member of another machine's control plane."""
 
-from __future__ import annotations
-
 import argparse
 import time
 from pathlib import Path

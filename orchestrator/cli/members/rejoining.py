@@ -1,7 +1,5 @@
 """The steps of ``podium join`` on a machine that has been part of a cluster before. Its volumes always stay."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import io

@@ -1,7 +1,5 @@
 """``podium store member update`` and ``recover``: repair a control plane without a majority at a stopped member."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import time

@@ -1,7 +1,5 @@
 """``podium profile``: records where a running daemon spends its CPU time. ``flame_graph`` draws the result."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

@@ -3,8 +3,6 @@
 The boxes are nested elements, so the browser does the layout, and zooming only hides the siblings of a box.
 """
 
-from __future__ import annotations
-
 import zlib
 from dataclasses import dataclass, field
 from html import escape

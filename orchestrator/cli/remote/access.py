@@ -1,7 +1,5 @@
 """Selects the cluster of a verb: by option, ``$KUBECONFIG``, ``~/.kube/config``, or the cluster on this machine."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from pathlib import Path

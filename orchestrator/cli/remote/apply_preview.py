@@ -4,8 +4,6 @@ A server forgets each dry run, so it cannot try the second request on the result
 manifest itself, with the code of Podium's API server, and sends the sum of the changes as one dry run of a patch.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.openapi.custom_types import build_type_from_openapi

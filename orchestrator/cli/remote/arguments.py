@@ -1,7 +1,5 @@
 """Parses the arguments that select objects: ``pods,svc``, ``deploy/web job/backup``, ``pod a b``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

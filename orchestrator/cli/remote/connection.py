@@ -1,7 +1,5 @@
 """Blocking HTTP requests to an API server, for JSON documents and for streams of lines."""
 
-from __future__ import annotations
-
 import http.client
 import selectors
 import socket

@@ -1,7 +1,5 @@
 """API discovery: resolves names, short names and kinds to resources. The result is cached on disk."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import time

@@ -1,7 +1,5 @@
 """The argparse types of all durations: ``90``, ``30s``, ``1h30m`` or ``7d``. They differ only in their ranges."""
 
-from __future__ import annotations
-
 import argparse
 import re
 

@@ -1,7 +1,5 @@
 """The options ``--as``, ``--as-group`` and ``--as-uid``, with which a command acts as another user."""
 
-from __future__ import annotations
-
 import argparse
 
 import msgspec

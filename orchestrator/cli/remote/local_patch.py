@@ -1,7 +1,5 @@
 """Applies a patch without the server, for ``--dry-run=client``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.schema import load_schema

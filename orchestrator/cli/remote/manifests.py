@@ -1,7 +1,5 @@
 """Reads objects from files, folders, URLs, standard input and kustomizations."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Reads the server's description of a kind."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.cli.errors import CommandError

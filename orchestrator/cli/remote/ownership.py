@@ -3,8 +3,6 @@
 Server-side apply treats each command as a separate owner of fields. To the user, these commands are one tool.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

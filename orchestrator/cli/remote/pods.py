@@ -1,7 +1,5 @@
 """Selects one pod of a workload, and one container of a pod."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """``--at REVISION|TIME``: read objects as they were, from the history that the cluster recorded."""
 
-from __future__ import annotations
-
 import re
 from datetime import datetime, timedelta
 from urllib.parse import quote

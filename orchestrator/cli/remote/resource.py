@@ -1,7 +1,5 @@
 """A served resource and the URL paths of its objects."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.apimachinery.status_error import StatusError

@@ -3,8 +3,6 @@
 Every verb selects through this module, so an argument that narrows the selection has the same effect everywhere.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Iterator, Sequence

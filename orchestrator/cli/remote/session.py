@@ -1,7 +1,5 @@
 """One run of a verb: connection, discovery, namespace, and the common requests."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

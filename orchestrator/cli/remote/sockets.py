@@ -1,7 +1,5 @@
 """WebSockets to pods, for exec and port-forward. Imports aiohttp."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from urllib.parse import urlencode

@@ -1,7 +1,5 @@
 """Watches one object until a condition holds."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterator

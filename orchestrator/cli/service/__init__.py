@@ -1,7 +1,5 @@
 """``podium service install|uninstall``: lets systemd run the daemon. ``unit`` has the text of the unit."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

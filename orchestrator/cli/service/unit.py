@@ -1,7 +1,5 @@
 """The text of the systemd unit that runs a daemon. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Output form ``-o custom-columns=NAME:.metadata.name,NODE:.spec.nodeName``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

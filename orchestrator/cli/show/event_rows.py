@@ -1,7 +1,5 @@
 """Formats events as table rows: age, count, type, reason, object and message."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Option ``-o``: prints objects as YAML, JSON, names or by a template."""
 
-from __future__ import annotations
-
 import argparse
 from base64 import b64decode
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Formats the list of everything that needs attention, for ``podium why`` and ``podium status``. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A spinner on the terminal for operations longer than a second."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The progress of a benchmark or a simulation, which a log shows as well."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import time

@@ -1,7 +1,5 @@
 """Prints what a verb has done to each object, or would do in a dry run."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Formats the server's ``Table`` as rows of text. A response without a Table becomes one of name and age."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Option ``--sort-by``: sorts objects by the value at a JSONPath."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery import jsonpath

@@ -1,7 +1,5 @@
 """CPU and memory in the objects of metrics.k8s.io."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.quantity import Quantity

@@ -3,8 +3,6 @@
 ``seeds`` tests generated clusters under faults. With ``--trace``, ``trace`` plays the user's pods on the user's nodes.
 """
 
-from __future__ import annotations
-
 import argparse
 
 from orchestrator.cli.errors import CommandError

@@ -1,7 +1,5 @@
 """``podium simulate`` without a trace: runs seeded clusters, injects faults and checks invariants."""
 
-from __future__ import annotations
-
 import argparse
 
 from orchestrator.cli.errors import CommandError

@@ -1,7 +1,5 @@
 """``podium simulate --trace``: plays a CSV file of pods, to compare schedulers or to find the number of nodes."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

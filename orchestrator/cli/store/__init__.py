@@ -4,8 +4,6 @@ One module per subcommand: ``serve``, ``status``, ``member``, ``quota``, ``snaps
 ``defrag``, ``rotate``, ``encrypt``, ``move``. ``gateway`` sends their requests to a running store.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib
 from pathlib import Path

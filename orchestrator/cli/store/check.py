@@ -1,7 +1,5 @@
 """``podium store check``: verify the whole log of a stopped store."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 from pathlib import Path

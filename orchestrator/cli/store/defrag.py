@@ -1,7 +1,5 @@
 """``podium store defrag``: shrink the log's file by its free pages. The store must be stopped."""
 
-from __future__ import annotations
-
 import argparse
 
 from orchestrator.cli.errors import CommandError

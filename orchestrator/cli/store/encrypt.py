@@ -1,7 +1,5 @@
 """``podium store encrypt``: rewrite the Secrets in etcd with the newest key, or in plaintext."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Requests to a running store through its gateway: at ``--endpoint URL``, or at the socket in the data directory."""
 
-from __future__ import annotations
-
 import argparse
 import http.client
 import json

@@ -1,7 +1,5 @@
 """``podium store member``: list the members of the store, or change them one at a time."""
 
-from __future__ import annotations
-
 import argparse
 from contextlib import suppress
 from shlex import quote

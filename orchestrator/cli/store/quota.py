@@ -1,7 +1,5 @@
 """``podium store quota BYTES``: set the maximum size of keys and history in a running store."""
 
-from __future__ import annotations
-
 import argparse
 
 from orchestrator.cli.store import gateway

@@ -1,7 +1,5 @@
 """``podium store repair``: keep the intact part of a damaged log."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import time

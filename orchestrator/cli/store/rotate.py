@@ -1,7 +1,5 @@
 """``podium store rotate FILE``: add a new first encryption key. After the next start the store encrypts with it."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

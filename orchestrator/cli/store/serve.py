@@ -3,8 +3,6 @@
 With ``--member`` it is one member of a replicated store; each member is a process with its own data directory.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

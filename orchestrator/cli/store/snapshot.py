@@ -1,7 +1,5 @@
 """``podium store snapshot``: save the whole state to a file, create a store from such a file, or inspect one."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

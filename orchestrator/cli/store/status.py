@@ -1,7 +1,5 @@
 """``podium store status``: revision, keys, size and alarm of a running store."""
 
-from __future__ import annotations
-
 import argparse
 
 from orchestrator.cli.store import gateway

@@ -1,7 +1,5 @@
 """``podium advance``: let time pass in a cluster with virtual time."""
 
-from __future__ import annotations
-
 import argparse
 
 from orchestrator.cli.errors import CommandError

@@ -1,7 +1,5 @@
 """``podium api-resources``: list the resources that the server serves."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterable
 

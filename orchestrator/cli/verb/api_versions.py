@@ -1,7 +1,5 @@
 """``podium api-versions``: list the API versions that the server serves."""
 
-from __future__ import annotations
-
 import argparse
 
 from orchestrator.cli.remote.discovery import list_group_versions

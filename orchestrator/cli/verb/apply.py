@@ -1,7 +1,5 @@
 """``podium apply``: create or update objects from manifests, by server-side apply."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

@@ -1,7 +1,5 @@
 """``podium auth``: who the server takes you for, and what you may do."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from itertools import product

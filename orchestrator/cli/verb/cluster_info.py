@@ -1,7 +1,5 @@
 """``podium cluster-info``: print the address of the API server, and those of the cluster's own Services."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``podium delete``: delete objects by name, selector or manifest, and wait until they are gone."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``podium describe``: show objects in detail, with their events and related objects."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from typing import Any

@@ -1,7 +1,5 @@
 """``podium diff``: what changed in objects since an earlier time, or what applying a manifest would change."""
 
-from __future__ import annotations
-
 import argparse
 from collections import Counter
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """``podium edit``: open an object in an editor and write the changes, unless the object was modified meanwhile."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex

@@ -1,7 +1,5 @@
 """``podium events``: list events, newest last."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import sys

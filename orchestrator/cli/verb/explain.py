@@ -1,7 +1,5 @@
 """``podium explain``: describe the fields of a kind, from the server's OpenAPI document."""
 
-from __future__ import annotations
-
 import argparse
 import textwrap
 from typing import Any

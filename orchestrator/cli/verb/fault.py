@@ -1,7 +1,5 @@
 """``podium fault``: make parts of a cluster under test fail, and repair them."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """``podium get``: print objects as tables formatted by the server, or as complete objects."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import sys

@@ -1,7 +1,5 @@
 """``podium history``: who changed an object, when, and which fields. ``podium undelete`` uses it too."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import shlex

@@ -1,7 +1,5 @@
 """``podium label`` and ``podium annotate``: ``key=value`` sets a value, ``key-`` removes it."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Parses ``key=value`` arguments and lists with commas."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.cli.errors import CommandError

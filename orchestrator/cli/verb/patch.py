@@ -1,7 +1,5 @@
 """``podium patch``: change fields of an object."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from pathlib import Path

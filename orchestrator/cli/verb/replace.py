@@ -1,7 +1,5 @@
 """``podium replace``: replace existing objects with their manifests."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``podium scale``: set the number of replicas."""
 
-from __future__ import annotations
-
 import argparse
 
 from orchestrator.apimachinery.patch import merge_patch

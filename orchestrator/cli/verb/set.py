@@ -1,7 +1,5 @@
 """``podium set``: change images, environment variables or resources of the containers of a workload."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase

@@ -1,7 +1,5 @@
 """``podium top``: the live view, or CPU and memory usage of pods or nodes, from metrics.k8s.io."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 import time

@@ -1,7 +1,5 @@
 """``podium undelete``: create a deleted object again, as it was."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 from typing import Any

@@ -1,7 +1,5 @@
 """The loop of the verbs: runs an action on each selected object, prints its result, and goes on after a failure."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Callable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """``podium wait``: wait until a condition holds; at the timeout, print the object's state that explains why not."""
 
-from __future__ import annotations
-
 import argparse
 import time
 from collections.abc import Callable

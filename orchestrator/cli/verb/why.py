@@ -1,7 +1,5 @@
 """``podium why``: everything that needs attention, or the root cause of one object's state and how it came about."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

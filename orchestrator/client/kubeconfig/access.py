@@ -1,7 +1,5 @@
 """What a client needs to reach a cluster."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import msgspec

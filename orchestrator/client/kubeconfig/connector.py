@@ -1,7 +1,5 @@
 """The aiohttp connector for an API server, with its TLS settings and its proxy."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import aiohttp

@@ -1,7 +1,5 @@
 """Finds, decodes and merges kubeconfig files by kubectl's rules."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Runs a credential plugin (``exec`` in a kubeconfig), as those of EKS, GKE and AKS, and caches its credentials."""
 
-from __future__ import annotations
-
 import json
 import math
 import subprocess

@@ -1,7 +1,5 @@
 """Selects the proxy for an API server as kubectl does, and describes that proxy to the library ``python_socks``."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Mapping
 from contextlib import suppress

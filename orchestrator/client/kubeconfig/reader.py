@@ -1,7 +1,5 @@
 """Reads the server and the credentials of one context of a kubeconfig, or those of the pod's service account."""
 
-from __future__ import annotations
-
 import base64
 import os
 from collections.abc import Mapping

@@ -4,8 +4,6 @@ A component registers itself with its actor system and computes its samples only
 sent to the component, so a busy component is reported as quickly as an idle component.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable
 from math import ceil, inf, log2

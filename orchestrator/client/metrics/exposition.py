@@ -1,7 +1,5 @@
 """A custom collector for prometheus-client, which is imported only when metrics are first requested."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate
 from typing import TYPE_CHECKING, NamedTuple

@@ -1,7 +1,5 @@
 """The ``workqueue_*`` metrics, with the names, labels and buckets of client-go."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.client.metrics.components import Metric, Sample

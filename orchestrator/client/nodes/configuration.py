@@ -1,7 +1,5 @@
 """The message that reads the settings of a node."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors import Ask

@@ -4,8 +4,6 @@ The API server sends ``Begin``. The kubelet replies with ``Begun``, or with ``De
 ``Begun``, each binary message has one byte for the channel followed by data; text messages carry all other frames.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

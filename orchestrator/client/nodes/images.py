@@ -1,7 +1,5 @@
 """Messages about the images that the containers of a node can use."""
 
-from __future__ import annotations
-
 import msgspec
 
 from actors import Ask, Ref

@@ -1,7 +1,5 @@
 """The incarnation of a cluster: the part of its life since its state last went back. Pure."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.apimachinery.timestamps import rfc3339

@@ -1,7 +1,5 @@
 """What a kubelet asks of the network before it starts the containers of a pod."""
 
-from __future__ import annotations
-
 from actors import Ask
 
 

@@ -1,7 +1,5 @@
 """What the API server, ``podium token`` and ``podium join`` agree on: cluster details, CA hash and user groups."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

@@ -1,7 +1,5 @@
 """The requests that the API server sends to a node: usage, sessions, images, volumes, settings. None changes a pod."""
 
-from __future__ import annotations
-
 from orchestrator.client.nodes.configuration import ReadConfiguration
 from orchestrator.client.nodes.images import ListImages, LoadImages, RemoveImage
 from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, OpenSystemLog

@@ -9,8 +9,6 @@ A session that cannot be opened raises ``Refused`` with the code "not-found" (no
 "not-running" (the container has not started yet, a bad request for the user) or "failed" (an error of the runtime).
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from actors import Ask, Ref, Tell

@@ -3,8 +3,6 @@
 All counters are cumulative. Rates result from the difference of two samples.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from actors import Ask

@@ -1,7 +1,5 @@
 """The requests by which the provisioner creates, finds and deletes the directories of local volumes on a node."""
 
-from __future__ import annotations
-
 from typing import Final, Literal
 
 import msgspec

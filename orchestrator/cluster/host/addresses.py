@@ -1,7 +1,5 @@
 """The names and addresses by which other machines may know this one."""
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Counts the processor cores that this process can use."""
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import suppress

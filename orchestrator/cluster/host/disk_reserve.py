@@ -1,7 +1,5 @@
 """A file that reserves room on the disk of the data directory, so that a cluster on a full disk can read and delete."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import suppress

@@ -4,8 +4,6 @@ With CPython's defaults, the collector takes a seventh of the time of a cluster 
 second. ``daemon.memory`` has the policy of processes that run nothing but a cluster.
 """
 
-from __future__ import annotations
-
 import gc
 
 EMBEDDED_THRESHOLDS = 50_000, 20, 100

@@ -1,7 +1,5 @@
 """The event loop of processes that serve network clients: the daemon, store members, served embedded clusters."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from typing import Any

@@ -1,7 +1,5 @@
 """Ports for servers that begin to listen later, or again after a restart."""
 
-from __future__ import annotations
-
 import errno
 import random
 import socket

@@ -1,7 +1,5 @@
 """What the kernel permits this process."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A reservation is a Unix socket in Linux's abstract namespace. It needs no file, 
 namespace, and ends with its process.
 """
 
-from __future__ import annotations
-
 import atexit
 import errno
 import socket

@@ -1,7 +1,5 @@
 """The file by which ``podium down --shutdown`` tells a daemon that its machine shuts down. A signal cannot say so."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

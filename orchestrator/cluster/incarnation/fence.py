@@ -13,8 +13,6 @@ A member without a record of its incarnation, such as one of ``podium store serv
 in the first incarnation, and never by a member that was rolled back.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Begins a new incarnation in the store before the API server starts, if the state has gone back."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Never

@@ -1,7 +1,5 @@
 """Compares the machines with a state that may have gone back: which are missing, and which files they hold."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from contextlib import suppress
 from pathlib import Path, PurePosixPath

@@ -1,7 +1,5 @@
 """Refuses a daemon whose etcd holds another cluster, or lacks the daemon's own cluster."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 from typing import Never

@@ -5,8 +5,6 @@ than that of the record is therefore an older copy. A copy of the whole director
 copy the time at which a file's inode has changed.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

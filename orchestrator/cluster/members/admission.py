@@ -1,7 +1,5 @@
 """Admits a new member: adds it to the group as a learner, and gives it the keys and settings of the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import partial
 from itertools import count

@@ -1,7 +1,5 @@
 """The HTTP route at which a machine asks to become a member, and the messages behind that route."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import msgspec

@@ -3,8 +3,6 @@
 A member with a schedule stores the deadline of its next backup. Of several deadlines, the latest counts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Never

@@ -1,7 +1,5 @@
 """Renews the certificate of a member that runs only the store (``podium store serve``)."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from actors import Actor, System, Tell

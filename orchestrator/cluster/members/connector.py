@@ -1,7 +1,5 @@
 """Keeps a member connected to the other members, whoever they are at the moment and wherever they have moved."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, assert_never

@@ -4,8 +4,6 @@ A document is one key, so that a single compare-and-swap makes a change and excl
 not an API object, and no role gives access to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -3,8 +3,6 @@
 Every change asks all members again, because a member may have lost the key.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from pathlib import Path

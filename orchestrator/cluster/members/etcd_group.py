@@ -1,7 +1,5 @@
 """The membership of a control plane on etcd, which is a document in etcd instead of a part of the Raft log."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

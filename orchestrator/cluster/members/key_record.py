@@ -4,8 +4,6 @@ A Raft member with outdated keys finds no majority, but a daemon on etcd needs n
 credentials. So etcd has the hashes of the cluster's public keys. The record never adds a key to a daemon.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.cluster.members.documents import SharedDocument

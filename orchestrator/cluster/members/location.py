@@ -1,7 +1,5 @@
 """Finds the address at which other members reach this member, also after the address of its machine has changed."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """Local actors that stand for the kubelets of other members, where a node's name does not tell its member."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import Any

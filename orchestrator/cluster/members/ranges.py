@@ -4,8 +4,6 @@ Joined nodes take their ranges from the bottom of the same pool (``controllers.n
 the top, and each side avoids the ranges that the other has published on Node objects.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Keeps the roster current, and everything on this member that depends on the roster."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from functools import partial
 from typing import Any, Never

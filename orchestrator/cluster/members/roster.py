@@ -3,8 +3,6 @@
 The roster only describes members. Raft's configuration, or the group in etcd, decides who is a member.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

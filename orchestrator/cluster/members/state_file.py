@@ -1,7 +1,5 @@
 """What a member's data directory remembers about its group, so that every start is that of the same member."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

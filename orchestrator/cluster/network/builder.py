@@ -1,7 +1,5 @@
 """Creates the proxy, DNS and the routers of a cluster. Clusters of simulated nodes have none of these."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import shutil

@@ -5,8 +5,6 @@ Each daemon that changes the kernel's network writes the path of its data direct
 locked.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

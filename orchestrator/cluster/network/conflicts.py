@@ -1,7 +1,5 @@
 """Finds the networks of this machine in which the cluster has addresses, as after the machine has joined a VPN."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from ipaddress import IPv4Network
 

@@ -1,7 +1,5 @@
 """The states in which the pods of a cluster do not reach its Services, each with a remedy."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.degradation import Degradation

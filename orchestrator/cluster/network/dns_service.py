@@ -4,8 +4,6 @@ The Service has no endpoints, because cluster DNS answers at its ClusterIP. It i
 and an existing Service is never changed, so users can replace it with the Service of their own name server.
 """
 
-from __future__ import annotations
-
 import re
 
 from orchestrator.apimachinery.encoded import Object

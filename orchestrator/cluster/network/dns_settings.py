@@ -1,7 +1,5 @@
 """Reads the section ``dns`` of the configuration file."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from typing import Any

@@ -1,7 +1,5 @@
 """IPv6 for dual-stack clusters: the machine settings that it needs, and default address ranges."""
 
-from __future__ import annotations
-
 import hashlib
 from ipaddress import IPv6Network
 from pathlib import Path

@@ -3,8 +3,6 @@
 Services have one half of it, pods the other. It is chosen at the first start, before the event loop runs. Blocking.
 """
 
-from __future__ import annotations
-
 import http.client
 import ipaddress
 import json

@@ -1,7 +1,5 @@
 """The default of the setting ``exposeHostPorts``. An upgrade must not open ports, so only new clusters get it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from orchestrator.cluster.config import ClusterConfig

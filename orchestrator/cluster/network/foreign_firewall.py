@@ -4,8 +4,6 @@ A packet must pass the chains of all tables, so no rule in Podium's tables or in
 The check does not evaluate the rules: a chain that refuses by default passes if one of its rules selects the pods.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

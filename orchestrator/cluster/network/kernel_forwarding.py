@@ -1,7 +1,5 @@
 """Creates the parts that have the kernel forward the traffic of Services."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ Only a daemon with ``config.kernel`` changes the kernel's routes; any other daem
 into a container (``network_container``).
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import os

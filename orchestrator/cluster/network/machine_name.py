@@ -1,7 +1,5 @@
 """The address behind ``host.docker.internal`` on a rootless engine, which connects to the machine as a client."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Reads which IPv4 ranges this machine uses, and which of them belong to a data directory. Blocking."""
 
-from __future__ import annotations
-
 import socket
 from ipaddress import IPv4Network, collapse_addresses
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Follows the changes that other programs, such as VPNs and firewalls, make to this machine's network."""
 
-from __future__ import annotations
-
 import asyncio
 from ipaddress import IPv4Network
 

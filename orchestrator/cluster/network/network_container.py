@@ -3,8 +3,6 @@
 A daemon on Docker needs this if it is not permitted to change the machine's network.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 from collections.abc import Collection

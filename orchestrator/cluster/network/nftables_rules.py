@@ -1,7 +1,5 @@
 """Creates a cluster's nftables writers on demand, and removes its nftables rules."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol

@@ -4,8 +4,6 @@ Routes of type ``local`` assign the IPv4 addresses to this machine. Programs can
 a route makes local, so the nodes' IPv6 addresses are added to the loopback interface. Both changes need CAP_NET_ADMIN.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import socket

@@ -4,8 +4,6 @@ One chain selects the ports, and a second chain the pods, because other containe
 whose firewall refuses nothing gets no rules.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """The steps that restore the bridge and the firewall rules of this machine's pods, for each runtime."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial

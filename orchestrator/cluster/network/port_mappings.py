@@ -1,7 +1,5 @@
 """Reads and writes the setting ``portMappings``."""
 
-from __future__ import annotations
-
 import ipaddress
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Decides whether the network container is the pods' router, and gives the running pods the matching routes."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Maintains the routes between this machine's pods and the pods of other machines that have joined."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Collection
 from functools import partial

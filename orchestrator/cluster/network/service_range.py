@@ -3,8 +3,6 @@
 With shared addresses the pods of the second cluster would reach the API server and the DNS of the first.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 from collections.abc import Callable, Iterable

@@ -3,8 +3,6 @@
 Such packets would follow the default route, and a pod that dials a Service a moment too early would wait for a timeout.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from ipaddress import IPv4Network, collapse_addresses

@@ -1,7 +1,5 @@
 """The commands that install and configure a container engine on this machine, and that move a cluster to it."""
 
-from __future__ import annotations
-
 import os
 import platform
 import shlex

@@ -1,7 +1,5 @@
 """Finds the container engine that this user can use, and explains why an engine cannot be used."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

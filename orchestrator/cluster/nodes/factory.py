@@ -1,7 +1,5 @@
 """Creates and releases the nodes of this machine, through the factory of the configured runtime."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

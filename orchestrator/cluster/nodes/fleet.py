@@ -4,8 +4,6 @@ It does not matter who created the Node. Nodes of other machines are skipped, be
 A kubelet is also told when the status of its Node changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable
 
 from actors import Actor

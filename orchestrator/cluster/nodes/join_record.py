@@ -1,7 +1,5 @@
 """Records which nodes of other machines exist and which were deleted, because a deleted node loses its rights."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from orchestrator.apimachinery.errors import StatusError

@@ -1,7 +1,5 @@
 """The nodes of other machines that have joined this cluster: a local actor represents the kubelet of each."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import assert_never
 

@@ -1,7 +1,5 @@
 """The HTTPS ports of this process's nodes, which metrics-server, Prometheus and other clients of kubelets use."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Callable, Iterable, Mapping

@@ -1,7 +1,5 @@
 """The controllers of KWOK's Stages, for simulated clusters in which the Stage CRD is installed."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from actors import ChildSpec

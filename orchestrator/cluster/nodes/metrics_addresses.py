@@ -1,7 +1,5 @@
 """Reads the setting ``metricsAddresses``."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The HTTPS ports at which the scheduler and the controllers serve their metrics, as Kubernetes' programs do."""
 
-from __future__ import annotations
-
 import socket
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Applies the ``kubelet`` section of the configuration to a node. The parser is imported only if it is present."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Stops the pods that an earlier daemon left behind, and saves their exits and logs before they are removed."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from pathlib import Path

@@ -4,8 +4,6 @@ The daemon's process knows which nodes have been running since their last boot. 
 nodes resume their containers from the pods' statuses.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

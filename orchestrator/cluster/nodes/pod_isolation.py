@@ -1,7 +1,5 @@
 """Derives from the cluster's settings how pods are kept from the daemon's files and from each other's Secrets."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import platform

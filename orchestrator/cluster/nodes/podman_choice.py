@@ -1,7 +1,5 @@
 """Decides whether a daemon runs Podman's API service as the engine of the docker runtime."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 

@@ -1,7 +1,5 @@
 """Creates the actor that represents the kubelet of another machine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Distinguishes a machine shutdown from other stops of the daemon, and lets the kubelets end their pods before it."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections.abc import Sequence

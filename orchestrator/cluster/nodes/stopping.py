@@ -1,7 +1,5 @@
 """Stops the pods of the nodes of this process when the cluster stops, records their end and removes them."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Iterable, Sequence

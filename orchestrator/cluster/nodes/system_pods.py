@@ -4,8 +4,6 @@ Podium's components are actors, so the pods are stand-ins that run nothing. With
 each stand-in to the actors of its component.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 
 from actors import Actor, Node, System, Tell

@@ -1,7 +1,5 @@
 """``GET /podium/v1/profile?seconds=N``: records a CPU profile, for callers who may get this path."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 

@@ -3,8 +3,6 @@
 An external profiler such as py-spy cannot do this, because only a context variable tells the actor of a task.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import re

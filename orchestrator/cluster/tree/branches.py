@@ -1,7 +1,5 @@
 """The branches of the supervision tree that need no state outside their actors."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The supervisor ``nodes``, whose children change while the cluster runs, and the actors that change them."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from functools import partial
 

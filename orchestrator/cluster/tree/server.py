@@ -1,7 +1,5 @@
 """The supervisor ``server``: the store, the gates that delay the API server, and the API server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from functools import cached_property, partial

@@ -4,8 +4,6 @@ Requests of kubelets for their client certificate are approved if the requestor 
 decision of users.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable
 from typing import Any

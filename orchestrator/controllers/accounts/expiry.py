@@ -1,7 +1,5 @@
 """Deletes expired bootstrap tokens and old PodCertificateRequests."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 

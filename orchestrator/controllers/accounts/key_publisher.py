@@ -1,7 +1,5 @@
 """The base class of controllers that copy the cluster's authority or its tokens into objects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

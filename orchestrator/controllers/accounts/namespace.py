@@ -4,8 +4,6 @@ Until the namespace is empty, its conditions report what remains and which final
 stays while an aggregated API is unavailable, because that API may have objects in it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar
 

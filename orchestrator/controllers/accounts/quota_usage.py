@@ -1,7 +1,5 @@
 """How much of a ResourceQuota the objects of a namespace use. Pure."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable

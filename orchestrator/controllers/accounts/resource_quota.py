@@ -5,8 +5,6 @@ subtracts what was deleted. It counts from caches that have reached the quota's 
 the quota still has that revision. No delay can therefore make it drop the charge of an object that exists.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any, ClassVar

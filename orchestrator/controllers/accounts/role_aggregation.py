@@ -1,7 +1,5 @@
 """ClusterRole aggregation: a role with an ``aggregationRule`` gets the rules of all roles that its selectors match."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, ClassVar
 

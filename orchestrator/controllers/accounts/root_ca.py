@@ -1,7 +1,5 @@
 """Root CA: every namespace has the ConfigMap ``kube-root-ca.crt`` with the certificate of the cluster's authority."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """ServiceAccount: every namespace that is not being deleted has the account ``default``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.client.kinds import NAMESPACES, SERVICEACCOUNTS

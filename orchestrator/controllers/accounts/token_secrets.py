@@ -4,8 +4,6 @@ Users make such Secrets for tokens that last, for dashboards, CI systems and oth
 token is bound to its Secret and becomes invalid with it. A Secret whose ServiceAccount is gone is deleted.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Iterable

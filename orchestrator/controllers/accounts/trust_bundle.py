@@ -1,7 +1,5 @@
 """Trust bundle: a ClusterTrustBundle has the authority that signs the API server's certificate, for pods to mount."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Sequence
 

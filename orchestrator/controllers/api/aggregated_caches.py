@@ -1,7 +1,5 @@
 """The garbage collector's caches of aggregated kinds. They hold only metadata, and are filled by polling."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable, Mapping
 

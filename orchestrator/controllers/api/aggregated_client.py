@@ -1,7 +1,5 @@
 """A client for the objects of aggregated APIs, which other servers store and the API server's mailbox cannot reach."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Set
 
 import msgspec

@@ -6,8 +6,6 @@ The entries of versions that are no longer served, after a start with other sett
 The entry for ``metrics.k8s.io`` that earlier releases stored is deleted, so that metrics-server can be installed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.api.groups.apiregistration import (

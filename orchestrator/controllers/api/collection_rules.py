@@ -1,7 +1,5 @@
 """What the garbage collector reads from the metadata of an object, and the patches that it writes. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -4,8 +4,6 @@ The API server serves the kinds that are established here. Conditions and reason
 NamesAccepted, Established, Terminating.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, ClassVar
 

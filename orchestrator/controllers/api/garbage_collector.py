@@ -5,8 +5,6 @@ with ``blockOwnerDeletion`` are deleted first) and orphan (dependents lose the o
 identified by uid. One that is missing from the caches is looked up on the server before it counts as absent.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, ClassVar

@@ -3,8 +3,6 @@
 The result is a list of warnings in the status. It has no influence on what the policy does.
 """
 
-from __future__ import annotations
-
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object

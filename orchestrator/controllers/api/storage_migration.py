@@ -5,8 +5,6 @@ condition ``StorageMigrating``. At the end ``status.storedVersions`` has only th
 can be removed from the definition.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, ClassVar
 

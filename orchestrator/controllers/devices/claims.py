@@ -4,8 +4,6 @@ A claim that the scheduler has allocated is deallocated when its last pod ends. 
 when the pod has finished, and by the garbage collector when the pod is deleted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import ClassVar
 

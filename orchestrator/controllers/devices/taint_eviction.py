@@ -3,8 +3,6 @@
 Taints are in ResourceSlices and in DeviceTaintRules. The condition ``EvictionInProgress`` of a rule tells what it does.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any

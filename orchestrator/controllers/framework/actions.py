@@ -1,7 +1,5 @@
 """The actions that a user's ``plan`` returns: values that ``Controller`` performs in order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Adopts and releases the objects of a workload, as a step before any other change."""
 
-from __future__ import annotations
-
 from orchestrator.client.kinds import Kind
 from orchestrator.client.view import View
 from orchestrator.controllers.framework import ownership

@@ -1,7 +1,5 @@
 """``Controller``, the class to subclass: define ``plan``, or ``watches`` and ``reconcile`` for full control."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime

@@ -4,8 +4,6 @@ A summary depends only on the arguments of its constructor, the cached objects a
 affected by failed writes, and can always be built again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from itertools import takewhile
 from typing import Any, Self

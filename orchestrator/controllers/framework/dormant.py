@@ -1,7 +1,5 @@
 """The actor of a controller that has no work until the first object of certain kinds exists."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 

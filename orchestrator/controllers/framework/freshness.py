@@ -4,8 +4,6 @@ Without this, a plan made from a stale cache would repeat writes, for example cr
 controllers use expectations for it; here the revision of each write is compared with the revision of the cache.
 """
 
-from __future__ import annotations
-
 from actors import Clock
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.cache import Cache

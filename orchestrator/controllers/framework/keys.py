@@ -1,7 +1,5 @@
 """Which keys need a reconcile when an object changes: its own, its owner's, or those of workloads that may adopt it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 
 import msgspec

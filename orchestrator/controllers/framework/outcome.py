@@ -1,7 +1,5 @@
 """The result of a reconcile: done until the next change, requeue after a delay, or retry with back-off."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.client.client import decode_status

@@ -1,7 +1,5 @@
 """Owner references: which objects a controller owns, adopts (orphans that match its selector) and releases."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

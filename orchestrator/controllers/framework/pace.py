@@ -1,7 +1,5 @@
 """Keeps the runs of one key apart, so that the changes in between are handled together."""
 
-from __future__ import annotations
-
 from math import inf
 
 MAX_KEYS = 4096

@@ -1,7 +1,5 @@
 """Information about pods: the fields of status and spec that controllers use, decoded once for each view. Pure."""
 
-from __future__ import annotations
-
 from sys import intern
 
 import msgspec

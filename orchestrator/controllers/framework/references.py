@@ -1,7 +1,5 @@
 """``Reference``: the objects that a reconciled object names or selects, and the indexes that route their changes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 

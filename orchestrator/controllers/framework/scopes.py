@@ -1,7 +1,5 @@
 """The ``namespace`` and ``labels`` of a ``Controller`` class, which limit its caches and the permissions it needs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import msgspec

@@ -1,7 +1,5 @@
 """Creates pods in batches that grow, so that a quota or a webhook that refuses all pods gets few requests."""
 
-from __future__ import annotations
-
 from orchestrator.client.kinds import PODS
 from orchestrator.client.protocol import Request, Response
 from orchestrator.controllers.framework.reconciler import Reconciler

@@ -1,7 +1,5 @@
 """Collections that stay sorted while single members change. Pure."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from itertools import chain

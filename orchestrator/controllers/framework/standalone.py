@@ -4,8 +4,6 @@ The same class runs in the daemon (entry point ``podium.controllers``), in a pro
 Kubernetes cluster (``run_controllers``, ``podium controller``), and in a test (``Cluster.run``).
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Callable, Iterator

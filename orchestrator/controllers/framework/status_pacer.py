@@ -4,8 +4,6 @@ A status that only reports progress is soon replaced by the next status. Writing
 server is busy, so the delay of such a status grows with the time that the controller's writes take.
 """
 
-from __future__ import annotations
-
 from actors import Clock
 from orchestrator.controllers.framework.pace import Pace
 

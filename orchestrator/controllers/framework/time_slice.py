@@ -1,7 +1,5 @@
 """Measures the time that a controller occupies the event loop, and pauses the controller after each time slice."""
 
-from __future__ import annotations
-
 import time
 import types
 from collections.abc import Coroutine, Generator

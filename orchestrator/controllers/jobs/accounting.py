@@ -5,8 +5,6 @@ removed; once the pod has none, its uid moves from the list to the counter. A su
 ``completedIndexes``, a set, which cannot count it twice.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.apimachinery import conditions

@@ -1,7 +1,5 @@
 """The delay before a Job replaces failed pods: it doubles with each failure in a row. Pure."""
 
-from __future__ import annotations
-
 import msgspec
 
 from actors.delays import compute_delay

@@ -3,8 +3,6 @@
 After downtime only the latest missed Job is started, if ``startingDeadlineSeconds`` allows.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Any, ClassVar
 

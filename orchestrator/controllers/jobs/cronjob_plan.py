@@ -3,8 +3,6 @@
 Only the latest scheduled time that has passed is considered: its Job is started or skipped, earlier ones are skipped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime
 from email.utils import format_datetime

@@ -1,7 +1,5 @@
 """Converts sets of completion indexes to text such as ``1,3-5,7`` and back. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.controllers.framework.sorted_sets import RangeSet
 
 

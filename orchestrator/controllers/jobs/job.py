@@ -4,8 +4,6 @@ Every pod has a finalizer until the status counts it, so that a crash neither lo
 is written in two steps: first the condition that announces it, then, when all pods have ended, the final one.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from typing import Any, ClassVar

@@ -1,7 +1,5 @@
 """The pods of a Job, grouped by state and by completion index. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.client.cache import Selector
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.dependents import Dependents

@@ -1,7 +1,5 @@
 """Decides which pods of a Job to create and delete, and computes its status. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import islice
 

@@ -1,7 +1,5 @@
 """The pods of a Job: their creation, index and result. Pure."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object

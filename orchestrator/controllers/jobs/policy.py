@@ -1,7 +1,5 @@
 """A Job's pod failure policy and success policy. Pure."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object

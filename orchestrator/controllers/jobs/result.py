@@ -1,7 +1,5 @@
 """Whether a Job has succeeded or failed, and why. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

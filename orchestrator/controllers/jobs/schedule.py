@@ -4,8 +4,6 @@ Times are Unix seconds; the default time zone is UTC. When daylight saving start
 it ends, repeated ones fire twice. If both day of month and day of week are restricted, one match is enough.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from datetime import UTC, datetime, tzinfo

@@ -1,7 +1,5 @@
 """TTL after finished: deletes a finished Job and its pods after ``ttlSecondsAfterFinished``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from orchestrator.apimachinery.timestamps import parse_time

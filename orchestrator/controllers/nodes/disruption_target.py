@@ -1,7 +1,5 @@
 """The pod condition DisruptionTarget: why the control plane is about to delete a pod. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery import conditions
 from orchestrator.client.kinds import PODS
 from orchestrator.client.protocol import Request

@@ -1,7 +1,5 @@
 """Whether selectors, affinity and tolerations allow a pod on a node; used for DaemonSets and volumes. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """The conditions and taints of a node, depending on whether it still sends heartbeats. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.apimachinery import conditions

@@ -5,8 +5,6 @@ that neither a wrong clock on the node nor a restart of the controller makes a n
 unready nodes get the taint that evicts their pods. While no node is ready, no node has that taint.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from sys import intern

@@ -3,8 +3,6 @@
 No kubelet can end the pods of removed or out-of-service nodes, and deleted pods that were never bound to a node.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, ClassVar
 

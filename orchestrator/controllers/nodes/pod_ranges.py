@@ -1,8 +1,6 @@
 """Node IPAM: gives each node of another machine a range of addresses for its pods (``spec.podCIDR``), and in clusters
 with two IP families one of each (``spec.podCIDRs``)."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

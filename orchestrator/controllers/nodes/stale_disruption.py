@@ -4,8 +4,6 @@ A component can crash between setting the condition and deleting the pod. If the
 policy would take a later failure of the pod for a disruption.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.apimachinery import conditions

@@ -4,8 +4,6 @@ As in Kubernetes, ``tolerationSeconds`` counts from the moment when this control
 Most taints have no ``timeAdded``, and a pod can be younger than the taint.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, ClassVar
 

@@ -1,7 +1,5 @@
 """Taints of nodes and tolerations of pods. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from orchestrator.apimachinery.encoded import Object

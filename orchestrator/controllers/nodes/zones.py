@@ -4,8 +4,6 @@ When many nodes fail together, the cause is more likely the network or the contr
 would do harm. The limits are the defaults of kube-controller-manager.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable
 

@@ -1,7 +1,5 @@
 """Endpoints (the older API): one object for each Service with a selector, which lists ready and other addresses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar
 

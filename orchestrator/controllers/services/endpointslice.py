@@ -4,8 +4,6 @@ As few slices as possible are changed, because every watcher receives a changed 
 slices that change anyway.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import repeat
 from typing import Any, ClassVar

@@ -4,8 +4,6 @@ Only the Endpoints of a Service without selector are copied, because proxies and
 ``endpointslice.kubernetes.io/skip-mirror`` prevents it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """Recognizes the installed load balancers that serve Services without a ``loadBalancerClass``."""
 
-from __future__ import annotations
-
 import re
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Every cluster address of a Service has an IPAddress object that names the Service."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.apimachinery.encoded import Object

@@ -9,8 +9,6 @@ Without privileges the address can be in 127.0.0.0/8, where the lowest ports are
 replace the reserved ones, and the status lists all ports in the order of the spec.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from heapq import heappop, heappush

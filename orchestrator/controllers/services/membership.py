@@ -1,7 +1,5 @@
 """The pods that belong to a Service, with their addresses, ports and conditions. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 

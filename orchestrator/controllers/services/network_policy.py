@@ -3,8 +3,6 @@
 Kubernetes accepts policies without a network that enforces them, and their authors believe to be protected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import Any

@@ -3,8 +3,6 @@
 A deleted range gives out no addresses any more. It is removed after a grace period, so that every API server knows.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable
 from datetime import datetime, timedelta

@@ -1,7 +1,5 @@
 """Topology aware routing (KEP-2433): the ready endpoints of a Service are divided among zones by CPU. Pure."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Mapping

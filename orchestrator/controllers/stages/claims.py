@@ -1,7 +1,5 @@
 """Which pods and nodes follow Stages. The controllers write it, and the kubelets of the same process read it."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING
 

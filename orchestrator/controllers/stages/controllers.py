@@ -4,8 +4,6 @@ An object waits for the delay of the Stage that was chosen for its current revis
 choice is made again, as in KWOK.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The error for a Stage that is invalid or cannot be evaluated."""
 
-from __future__ import annotations
-
 
 class StageError(ValueError):
     """A Stage cannot be understood, or not be applied to an object."""

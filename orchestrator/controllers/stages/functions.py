@@ -1,7 +1,5 @@
 """The functions that KWOK adds to templates."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Chooses the Stage that an object passes next, and when."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from random import Random
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Evaluates the expressions of several Stages together: jq reads the object once for all of them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import jq

@@ -1,7 +1,5 @@
 """Reads the document of a Stage. The older forms become the newer ones, as in KWOK."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Works out the requests of a Stage's steps. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import yaml

@@ -4,8 +4,6 @@ The external attacher of each driver carries them out. A volume is detached once
 kubelet has unmounted it, which it tells by ``volumesInUse`` in the status of its Node.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterable
 from typing import Any

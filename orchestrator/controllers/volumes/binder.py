@@ -5,8 +5,6 @@ claims only one succeeds), the claim's ``volumeName``, and the phase of both. Ea
 interrupted binding continues from what is stored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Any, ClassVar

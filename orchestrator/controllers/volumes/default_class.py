@@ -1,7 +1,5 @@
 """The default StorageClass, which a cluster creates before the provisioner is loaded."""
 
-from __future__ import annotations
-
 from orchestrator.api.volumes import DEFAULT_CLASS, LOCAL_PROVISIONER
 from orchestrator.apimachinery.encoded import Object
 

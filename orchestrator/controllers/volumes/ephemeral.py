@@ -3,8 +3,6 @@
 The claim is named after the pod and the volume. The garbage collector deletes it with the pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """What the built-in provisioner needs to stand in for Rancher's local-path-provisioner, which kind and k3d have."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.cache import mark_spec_index
 from orchestrator.client.view import View

@@ -1,7 +1,5 @@
 """Which volume suits a claim, and which pods, claims and volumes belong together. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from orchestrator.api.reason import Reason

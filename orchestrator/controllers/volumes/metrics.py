@@ -1,7 +1,5 @@
 """Counts volumes and claims and times their operations, under the names of kube-controller-manager."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Decides which machine holds a local volume that an earlier release created without a node affinity. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from pathlib import PurePosixPath
 

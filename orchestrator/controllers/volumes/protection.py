@@ -7,8 +7,6 @@ in use.
 A bound claim also gets the condition ``Unused``, whose transition time tells since when no pod has needed the claim.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.api.quota_scopes import collect_attributes_classes

@@ -13,8 +13,6 @@ the daemon's start gets a directory, every machine must have answered that it ha
 joined after the time of the state, as far as the daemon remembers them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any
 

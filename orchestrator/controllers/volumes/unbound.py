@@ -1,7 +1,5 @@
 """Brings free volumes and waiting claims together, without comparing every volume with every claim. Pure."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Callable, Iterator
 from itertools import count

@@ -4,8 +4,6 @@ Every 15 s each metric proposes a replica count. The greatest one is the recomme
 scaling policies then limit the change. A metric that cannot be read prevents scaling down.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Limits on scaling: stabilization over recent recommendations, and policies over recent changes. Pure."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 

@@ -4,8 +4,6 @@ Amounts are integers in nano units. The usage of pods without metrics is assumed
 scaling up, the full request when scaling down. Pods that are not ready count as 0 when scaling up.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 

@@ -4,8 +4,6 @@ Adapters such as prometheus-adapter and KEDA serve them in the aggregated groups
 ``external.metrics.k8s.io``. Amounts are integers in thousandths, as there.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """The target of an autoscaler: its scale and its pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -4,8 +4,6 @@ The data of a revision is a strategic merge patch that restores the template. Eq
 a rollback it gets the highest number again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -4,8 +4,6 @@ Each pod has a node affinity for its node, and the scheduler binds it. A rolling
 maxUnavailable, or creates new ones next to them within maxSurge. Failed pods are replaced with exponential back-off.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial

@@ -3,8 +3,6 @@
 A node is examined only when the node or its pods have changed. The plan and the status read the resulting groups.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 import msgspec

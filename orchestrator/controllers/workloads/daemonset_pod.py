@@ -1,7 +1,5 @@
 """The pod of a DaemonSet for one node, with its affinity and the tolerations that all daemons have. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

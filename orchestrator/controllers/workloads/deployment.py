@@ -3,8 +3,6 @@
 ``deployment_plan`` decides, with ``rollout``, ``deployment_revisions`` and ``deployment_status``; this module executes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Decides the next step of a Deployment. Each step is planned from the result of the one before. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

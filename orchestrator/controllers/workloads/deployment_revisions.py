@@ -1,7 +1,5 @@
 """The revision history of a Deployment, stored in its ReplicaSets: hashes, annotations and rollbacks. Pure."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Mapping, Sequence

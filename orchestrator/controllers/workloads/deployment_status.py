@@ -1,7 +1,5 @@
 """The status of a Deployment: counts, and the conditions Available, Progressing and ReplicaFailure. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.apimachinery import conditions

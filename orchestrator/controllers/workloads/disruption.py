@@ -4,8 +4,6 @@ The API server records each evicted pod in ``disruptedPods``. Such a pod counts 
 for at most two minutes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

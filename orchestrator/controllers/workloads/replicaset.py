@@ -4,8 +4,6 @@ Missing pods are created in batches; surplus ones are deleted in the order of ``
 orphans are adopted, owned pods that no longer match are released.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, ClassVar
 

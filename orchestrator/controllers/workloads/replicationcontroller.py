@@ -1,7 +1,5 @@
 """ReplicationController: the same controller as for ReplicaSets, for the older kind."""
 
-from __future__ import annotations
-
 from orchestrator.client.kinds import REPLICATIONCONTROLLERS
 from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 

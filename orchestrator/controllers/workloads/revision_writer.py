@@ -1,7 +1,5 @@
 """Writes the ControllerRevisions of a StatefulSet or DaemonSet as ``controller_revisions`` plans them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

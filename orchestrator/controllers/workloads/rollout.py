@@ -4,8 +4,6 @@ Rounding is that of kube-controller-manager: maxSurge up, maxUnavailable down; i
 unavailable.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -5,8 +5,6 @@ replaces them from the highest ordinal down to the partition. The strategy Recre
 before it creates any. Claims are kept unless the retention policy says otherwise.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, ClassVar
 

@@ -1,7 +1,5 @@
 """The pods of a StatefulSet, with their ordinals grouped by state. Pure."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Decides which pods of a StatefulSet to create and delete next. Pure."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 import msgspec

@@ -1,7 +1,5 @@
 """The pod of a StatefulSet for one ordinal: name, labels and claims. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

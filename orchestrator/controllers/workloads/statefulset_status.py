@@ -1,7 +1,5 @@
 """The status of a StatefulSet. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.view import View

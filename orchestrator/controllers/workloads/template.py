@@ -1,7 +1,5 @@
 """Pods made from a pod template. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object, encode_part

@@ -1,7 +1,5 @@
 """Chooses the pods that a scale-down deletes, in the order of kube-controller-manager's ActivePodsWithRanks. Pure."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """``python -m orchestrator.daemon.joining``: what ``podium join --detach`` starts."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Joins a cluster with a token: the node gets its certificate, and the data directory all that later starts need."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from actors.clock import LoopClock

@@ -1,7 +1,5 @@
 """Asks the API server for the certificate by which a node identifies itself (``certificates.k8s.io``)."""
 
-from __future__ import annotations
-
 import base64
 
 from actors import Clock

@@ -1,7 +1,5 @@
 """Recognizes the cluster to join: the hash in the command must be that of its certificate authority. Blocking."""
 
-from __future__ import annotations
-
 import http.client
 import ssl
 import time

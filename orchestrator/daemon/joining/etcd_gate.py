@@ -1,7 +1,5 @@
 """Decides whether a daemon may serve from its etcd, and makes it a member if other daemons use that etcd too."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from functools import partial

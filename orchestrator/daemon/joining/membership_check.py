@@ -1,7 +1,5 @@
 """Finds out whether the cluster still accepts this node, and follows the cluster into a new incarnation."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a joined machine keeps in its data directory, so that it starts again without a token."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path

@@ -3,8 +3,6 @@
 The components are those of the daemon. Their client sends its requests over HTTPS, all as the node itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The long-lived process of a joined machine. Signals, record and progress are those of ``daemon.process``."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

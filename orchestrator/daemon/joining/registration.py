@@ -1,7 +1,5 @@
 """Creates the Node of a joined machine, and waits for the addresses that the cluster assigns to its pods."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

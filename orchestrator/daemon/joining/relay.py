@@ -1,7 +1,5 @@
 """Stands for the API server's actor in the process of a joined node: sends its requests over HTTPS."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors import Actor, Refused

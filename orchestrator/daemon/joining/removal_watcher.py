@@ -1,7 +1,5 @@
 """Notices when somebody deletes this node from the cluster, and then stops the node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from actors import Actor, Tell

@@ -4,8 +4,6 @@ The certificate is renewed early, so that it stays valid even if the API server 
 expired all the same, the node proves with a recovery token that it holds the certificate.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Lets a joined node follow the members of its control plane, and the addresses of its own machine and its server."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """The actors that log changes of the cluster which no single component decides: those of nodes and of members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 

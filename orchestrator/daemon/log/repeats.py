@@ -1,7 +1,5 @@
 """Keeps the daemon's log short: a repeated message appears once and later with its count, and no event can flood it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass

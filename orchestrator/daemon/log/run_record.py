@@ -1,7 +1,5 @@
 """Logs each start and stop of a daemon, and remembers for the next start how the daemon has ended."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

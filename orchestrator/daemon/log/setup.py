@@ -1,7 +1,5 @@
 """Sets up the log of a dedicated process: lines of ``key=value``, without floods and repetitions."""
 
-from __future__ import annotations
-
 import atexit
 import sys
 import threading

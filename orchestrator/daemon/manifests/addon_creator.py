@@ -1,7 +1,5 @@
 """Creates objects that a daemon adds to its cluster at the start."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

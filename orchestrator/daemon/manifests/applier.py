@@ -4,8 +4,6 @@ An object that the server refuses is tried again with back-off, because it may o
 or a webhook. Objects are never deleted: a folder that is briefly missing must not empty the cluster.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

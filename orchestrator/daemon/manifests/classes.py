@@ -1,7 +1,5 @@
 """Creates the classes that manifests for kind and k3d name. An existing class of the same name is never changed."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.api.ingress import BORROWED_CLASSES, CONTROLLER, get_class_name

@@ -1,7 +1,5 @@
 """Finds and reads the manifests that a daemon applies."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Publishes the ConfigMap ``local-registry-hosting`` (KEP-1755), in which Tilt and Skaffold find a local registry."""
 
-from __future__ import annotations
-
 import json
 
 from orchestrator.apimachinery.status_error import StatusError

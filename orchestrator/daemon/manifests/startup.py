@@ -1,7 +1,5 @@
 """The step of a daemon's start that creates the objects of its settings."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from functools import partial

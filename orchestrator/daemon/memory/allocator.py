@@ -1,7 +1,5 @@
 """Settings of glibc's allocator. With another C library these functions do nothing."""
 
-from __future__ import annotations
-
 RETAINED_BYTES = 16 << 20
 """glibc keeps up to this much free memory at the top of the heap, and uses a separate mmap only for larger blocks.
 

@@ -4,8 +4,6 @@ The objects of a burst, such as pods that are created by the thousand, stay. A p
 finds nothing.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The actor that applies the memory policy: it measures CPU time to detect bursts and rest."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

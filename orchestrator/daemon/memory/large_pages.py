@@ -6,8 +6,6 @@ request the kernel merges small pages into a large one. Only ranges that are alm
 store of 1.5 GB grows by 0.7 %.
 """
 
-from __future__ import annotations
-
 import ctypes
 import sys
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ A burst creates objects by the million, and few of them become garbage. With CPy
 examines them again and again: this takes a third of a busy cluster's time.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Awaitable, Callable
 from functools import cached_property

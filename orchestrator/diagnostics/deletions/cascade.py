@@ -1,7 +1,5 @@
 """Why an object stays until other objects are gone: foreground deletions, namespaces and definitions of kinds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.api.reason import format_names

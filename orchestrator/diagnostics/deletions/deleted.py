@@ -1,7 +1,5 @@
 """Who deleted an object, and why, from its recorded versions."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Which finalizer keeps a deleted object."""
 
-from __future__ import annotations
-
 import shlex
 
 from orchestrator.api.reason import format_names

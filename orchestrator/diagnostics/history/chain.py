@@ -4,8 +4,6 @@ Each write records the revision that caused it. Following these leads from a pod
 the user who applied it. The chain ends where the history does, or at an object that the user may not read.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import msgspec

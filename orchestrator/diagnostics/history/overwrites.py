@@ -1,7 +1,5 @@
 """Finds two managers that keep overwriting the same field, in the recorded history of an object."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby, pairwise
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Tries the change of a node that the scheduler's advice suggests, so that the advice names a node where it helps."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

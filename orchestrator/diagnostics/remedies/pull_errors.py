@@ -1,7 +1,5 @@
 """Chooses the remedy for a failed image pull. Container engines report the cause only as text. Pure."""
 
-from __future__ import annotations
-
 import re
 
 UNKNOWN_REMEDY = "Correct the name or tag, or set imagePullSecrets if the registry wants a password."

@@ -1,7 +1,5 @@
 """Diagnoses every object, and merges the diagnoses that have the same root cause."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from heapq import nlargest

@@ -1,7 +1,5 @@
 """Answers the reads of many diagnoses from one list of each kind."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import cached_property
 from typing import Any

@@ -1,7 +1,5 @@
 """Where the user can connect to a Service or an Ingress."""
 
-from __future__ import annotations
-
 import shlex
 
 import msgspec

@@ -1,7 +1,5 @@
 """Tries one connection to a pod of a Service, because no object says whether a program listens on the target port."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

@@ -1,7 +1,5 @@
 """Pods that have the same address, so that connections for one pod reach another."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """What an autoscaler decided. Its conditions are the result of its last plan, which is at most one period old."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
     HORIZONTALPODAUTOSCALERS,

@@ -1,7 +1,5 @@
 """Why a disruption budget allows no eviction, and which drains it blocks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Why a CronJob starts no Job, or why its Jobs fail."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.apimachinery.encoded import Object

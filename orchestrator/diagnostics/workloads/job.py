@@ -1,7 +1,5 @@
 """Why a Job does not complete."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.api.reason import Reason

@@ -1,7 +1,5 @@
 """The pods of a workload, and how the reason of a plan continues with the pod that the plan waits for."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 import msgspec

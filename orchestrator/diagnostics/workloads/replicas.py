@@ -1,7 +1,5 @@
 """Why a ReplicaSet, ReplicationController, Deployment, StatefulSet or DaemonSet lacks the pods that it should have."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

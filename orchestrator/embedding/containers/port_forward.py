@@ -1,7 +1,5 @@
 """Forwards a local port to a pod. Each connection chooses its pod, so the address outlives a rollout."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Reads logs and runs commands through sessions with kubelets. Every function raises ``StatusError``."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Callable
 from subprocess import CompletedProcess, TimeoutExpired

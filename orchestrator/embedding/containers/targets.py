@@ -1,7 +1,5 @@
 """Finds the pod and the port that a pod, a workload or a Service stands for."""
 
-from __future__ import annotations
-
 from orchestrator.api.pod.selection import rank_by_state
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object

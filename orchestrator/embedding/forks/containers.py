@@ -1,7 +1,5 @@
 """Decides which pods of a dump resume in the copy, and gives each pod the status with which it begins there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.rules import find_rules

@@ -1,7 +1,5 @@
 """Gives the ResourceClaims of a copy the devices that they have in the original."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.api.groups.devices.allocation import (

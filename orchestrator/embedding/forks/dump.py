@@ -1,7 +1,5 @@
 """The objects from which a copy is made. What the copy only passes on stays encoded, at a tenth of the memory."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from msgspec import Raw

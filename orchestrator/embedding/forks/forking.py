@@ -1,7 +1,5 @@
 """Compares the pods of a copy before and after an experiment."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

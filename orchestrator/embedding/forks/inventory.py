@@ -1,7 +1,5 @@
 """Decides which objects of a dump a copy must have, and lists the objects that the copy lacks. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Sequence
 from typing import NamedTuple
 

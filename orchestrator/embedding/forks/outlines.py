@@ -1,7 +1,5 @@
 """Reads only those fields of a copy's pods that tell where they run and whether they are about to change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, TypedDict
 

@@ -7,8 +7,6 @@
 Uids, revisions, statuses and owned objects are left out: the server and the components create new ones.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from pathlib import Path

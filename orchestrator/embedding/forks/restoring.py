@@ -5,8 +5,6 @@ with their uids, while their controllers wait. Other objects are created without
 that they adopt. At the end each object gets its owners back, and whatever the copy lacks is listed.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import AsyncIterator, Container, Iterable, Sequence
 from contextlib import asynccontextmanager

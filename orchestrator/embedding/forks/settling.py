@@ -1,7 +1,5 @@
 """Waits for the changes of a copy that take time without any write: evictions, and pods that start or stop."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.apimachinery.conditions import (

@@ -1,7 +1,5 @@
 """Writes to the store of a copy what no request can set: an object's uid, age, deletion or result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from typing import NamedTuple

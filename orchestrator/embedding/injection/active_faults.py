@@ -1,7 +1,5 @@
 """The active faults that affect requests, and the requests that each of them matches. Pure."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase

@@ -1,7 +1,5 @@
 """The faults that hit only HTTPS clients: one particular write, held watches and old lists."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator

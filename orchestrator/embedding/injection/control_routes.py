@@ -5,8 +5,6 @@
 ``GET`` of either path tells the time, the nodes without power, the latest faults and the cluster's notices.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 from typing import Any, Protocol, get_type_hints

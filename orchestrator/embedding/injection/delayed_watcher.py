@@ -1,7 +1,5 @@
 """Delays the watch events of an actor, to simulate a slow watch."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Mapping
 from fnmatch import fnmatchcase

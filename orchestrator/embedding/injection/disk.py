@@ -1,7 +1,5 @@
 """A simulated disk: it keeps the log in memory as long as this object exists, and can be made slow."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Wraps the methods of ``cluster.faults`` as methods of the cluster, with the same arguments."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from functools import wraps
 from typing import Any, Concatenate

@@ -3,8 +3,6 @@
 Each text ends with the description of its fault.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Checks the arguments of a fault. A misspelt verb would otherwise hit nothing, and a test would pass wrongly."""
 
-from __future__ import annotations
-
 import math
 from fnmatch import filter as matching
 

@@ -1,7 +1,5 @@
 """The composition root with links, disk, machines and registry that can fail."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import Counter, deque

@@ -1,7 +1,5 @@
 """The open watches and streams of HTTPS clients, which faults can break, silence or end."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

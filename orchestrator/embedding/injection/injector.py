@@ -1,7 +1,5 @@
 """Fault injection: ``cluster.faults`` makes parts of an embedded cluster fail, and repairs them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.embedding import faults

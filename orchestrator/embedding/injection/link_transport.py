@@ -1,7 +1,5 @@
 """The transport of a component: its requests pass a link that can fail."""
 
-from __future__ import annotations
-
 from actors import Ref
 from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.apimachinery.errors import StatusError

@@ -1,7 +1,5 @@
 """Simulated links between clients and the API server. They can lose and delay requests, and be cut."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections import Counter

@@ -1,7 +1,5 @@
 """The taint by which an administrator declares that a machine is off."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES

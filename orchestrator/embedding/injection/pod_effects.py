@@ -1,7 +1,5 @@
 """What a ``FailPod`` does to a pod, to its node or to its streams."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from typing import Protocol

@@ -1,7 +1,5 @@
 """Decides when a ``FailPod`` strikes: an actor for each fault watches the pods that the fault selects."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

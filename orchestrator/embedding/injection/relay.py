@@ -5,8 +5,6 @@ processes. A worker process sends its requests through the relay while such a fa
 watches through the relay, because a watch can be cut at any time; the events do not pass the relay.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from typing import Any, assert_never
 

@@ -4,8 +4,6 @@ Each delay is a lag of watch events, as the fault ``Lag`` causes it, and is draw
 ``tests/differential/delays.py`` measures the ranges.
 """
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict, deque
 

@@ -1,7 +1,5 @@
 """The faults of a worker process: its requests pass the daemon's relay, and its watchers and nodes can fail."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Awaitable
 

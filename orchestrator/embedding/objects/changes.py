@@ -1,7 +1,5 @@
 """Finds the objects that have changed between two moments, for ``Cluster.settle``."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

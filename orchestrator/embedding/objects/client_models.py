@@ -1,7 +1,5 @@
 """Converts the models of client libraries to the dicts of the API, without importing these libraries."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from datetime import UTC, datetime

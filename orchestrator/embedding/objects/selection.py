@@ -1,7 +1,5 @@
 """Turns the arguments of ``list`` and ``watch`` into a query, and refuses those that cannot mean what they say."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

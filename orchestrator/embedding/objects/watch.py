@@ -1,7 +1,5 @@
 """The result of ``cluster.watch``: it collects changes from its creation on, also while nobody reads them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing, suppress

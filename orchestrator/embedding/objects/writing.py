@@ -5,8 +5,6 @@ caller's changes: an apply could not remove the fields of other managers, and an
 has written the status in the meantime.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """Proxies for objects that live on a cluster's event loop."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from functools import partial, wraps

@@ -1,7 +1,5 @@
 """The members of ``Cluster`` and ``Faults`` in their proxies. Do not edit: ``make reference`` generates this file."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Runs calls on a cluster's event loop for code outside that loop."""
 
-from __future__ import annotations
-
 from actors.threaded import portal
 
 

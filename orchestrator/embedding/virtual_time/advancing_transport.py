@@ -1,8 +1,6 @@
 """A client transport that lets virtual time advance during a request, whose response may wait for an actor's
 restart."""
 
-from __future__ import annotations
-
 from contextlib import AbstractContextManager
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Lets virtual time pass at the pace of HTTPS clients: ``clock="auto"``, ``podium test`` and ``podium fork``."""
 
-from __future__ import annotations
-
 import asyncio
 
 from orchestrator.embedding.https_server import EmbeddedServer

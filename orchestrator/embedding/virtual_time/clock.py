@@ -5,8 +5,6 @@ queue of ready callbacks is empty. A loop that hides its queue, or that other co
 of iterations.
 """
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 from collections.abc import Callable, Iterator

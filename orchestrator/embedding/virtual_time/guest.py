@@ -1,7 +1,5 @@
 """Programs that run in the thread and the time of an embedded cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any

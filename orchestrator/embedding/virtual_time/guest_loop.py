@@ -4,8 +4,6 @@ It runs within callbacks of the cluster's loop, in the same thread: whenever one
 timers is due on the cluster's clock. So virtual time advances only when neither the cluster nor the program has work.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import selectors

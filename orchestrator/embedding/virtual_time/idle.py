@@ -5,8 +5,6 @@ its Lease, and so does a fault. There is no pause while a client watches the Lea
 fault is active, or while an admission webhook could refuse a heartbeat.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable
 
 from actors import Actor, Ref, Tell

@@ -4,8 +4,6 @@ A client waits while it has a request in flight, such as a watch, or while it re
 keeps. An open connection alone says nothing: every short command has one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable
 from dataclasses import dataclass, field
 

@@ -3,8 +3,6 @@
 One instant of virtual time takes some twenty iterations. Polling in each would take a tenth of a cluster's time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 

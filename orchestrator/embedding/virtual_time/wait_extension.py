@@ -1,7 +1,5 @@
 """Extends a ``wait`` in real time, because its virtual timeout may expire before HTTPS clients can react."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING
 

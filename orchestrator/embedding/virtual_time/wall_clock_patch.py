@@ -1,7 +1,5 @@
 """Shows the cluster's virtual time to Python code that asks for the date, as by ``datetime.now`` or ``time.time``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors import Clock

@@ -1,7 +1,5 @@
 """The data that a peer sends in one stream."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """The client's side of HTTP/2: requests to servers that are known to speak it."""
 
-from __future__ import annotations
-
 import asyncio
 import http.client
 import socket

@@ -1,7 +1,5 @@
 """An HTTP/2 connection with its streams, as both clients and servers need it (RFC 9113)."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress

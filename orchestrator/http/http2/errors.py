@@ -1,7 +1,5 @@
 """How an exchange by HTTP/2 fails."""
 
-from __future__ import annotations
-
 REFUSED_STREAM = 7
 """REFUSED_STREAM of RFC 9113, section 7."""
 

@@ -4,8 +4,6 @@ h2 ends the connection for almost every error. Here, the errors that RFC 9113 co
 Frames with headers and data are written without h2's frame objects, which would take a tenth of a GET's time.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """HPACK (RFC 7541) for h2. The coders of the library hpack would take longer than the API server needs for a GET."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Discards the rest of the uploads whose responses are complete, as a server of HTTP/1.1 does before it closes."""
 
-from __future__ import annotations
-
 import asyncio
 
 from h2.errors import ErrorCodes

@@ -1,7 +1,5 @@
 """Checks the headers of a request (RFC 9113, sections 8.2 and 8.3), and converts them for aiohttp. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

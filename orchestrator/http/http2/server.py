@@ -1,7 +1,5 @@
 """The server side of HTTP/2. It converts each request to an aiohttp request, so handlers need not know the protocol."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Presents a stream to aiohttp and to the server's limits as if the stream were a connection."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any, Protocol, Self, cast
 

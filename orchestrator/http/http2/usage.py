@@ -1,7 +1,5 @@
 """What all HTTP/2 connections of one caller hold together. A caller is a user, or else a client address."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from orchestrator.http.limits.table import MAX_ADDRESS_STREAMS, MAX_ADDRESS_UNREAD_BYTES, RESERVED_STREAMS

@@ -5,8 +5,6 @@ and otherwise the address that sent a complete request. Unidentified connections
 to new connections. A client without credentials can therefore not lock out a user, even from the same address.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import Counter

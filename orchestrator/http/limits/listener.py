@@ -4,8 +4,6 @@ asyncio's own server accepts every connection and reveals it only after the TLS 
 completes its handshakes has already taken the memory and the file descriptors.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

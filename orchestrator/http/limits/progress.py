@@ -4,8 +4,6 @@ A blocked write cannot tell them apart. The kernel buffers megabytes, and accept
 which takes a slow link many seconds. Progress is therefore observed in the queues behind the write.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import sys

@@ -1,7 +1,5 @@
 """Logs why a server refused credentials. Any client can cause such an entry, so the rate is limited."""
 
-from __future__ import annotations
-
 import asyncio
 
 from actors.log import Log

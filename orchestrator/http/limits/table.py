@@ -4,8 +4,6 @@ The most polite refusal that the protocol allows comes first: a status before th
 the end of the connection. ``docs/reference/limits.md`` has the same rows.
 """
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 MAX_HEAD_BYTES = 1024 * 1024

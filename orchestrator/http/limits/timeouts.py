@@ -1,7 +1,5 @@
 """How long a client may take for each part of a request. The times are on the event loop's clock."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

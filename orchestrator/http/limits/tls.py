@@ -5,8 +5,6 @@ largest write, and omit the socket's queue from ``get_write_buffer_size``. No li
 unsent data is in the queue of the TCP transport.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from contextlib import suppress

@@ -4,8 +4,6 @@ The server does not decompress request bodies: a proxy passes them on unchanged,
 only after it has authorized the request.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

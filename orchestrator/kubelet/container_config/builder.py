@@ -1,7 +1,5 @@
 """Builds the configuration of real sandboxes and containers: environment, mounts, devices, user and limits."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The security profiles of a container: seccomp, AppArmor, SELinux and the masked paths of ``/proc``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.apimachinery.encoded import Object

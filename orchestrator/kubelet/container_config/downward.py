@@ -1,7 +1,5 @@
 """The downward API: values of ``fieldRef`` and ``resourceFieldRef``. Pure."""
 
-from __future__ import annotations
-
 import re
 
 import msgspec

@@ -1,7 +1,5 @@
 """Reads the files of variables to which ``fileKeyRef`` refers: lines such as ``NAME='value'``, as in a POSIX shell."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

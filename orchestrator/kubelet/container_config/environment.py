@@ -1,7 +1,5 @@
 """The environment variables of a container: services, ``envFrom``, ``env``, and ``$(NAME)`` references. Pure."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterable, Mapping

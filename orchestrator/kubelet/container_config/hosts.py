@@ -3,8 +3,6 @@
 Source: kubernetes.io/docs/tasks/network/customize-hosts-file-for-pods.
 """
 
-from __future__ import annotations
-
 from orchestrator.kubelet.runtime.runtime import SandboxConfig
 
 HEADER = "# Kubernetes-managed hosts file.\n"

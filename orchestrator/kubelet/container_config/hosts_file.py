@@ -1,7 +1,5 @@
 """Writes the ``/etc/hosts`` that the containers of a pod share. Blocking."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.kubelet.container_config.hosts import format_hosts_file

@@ -4,8 +4,6 @@ Kubernetes protects guaranteed pods with -997. Here they keep 0, because a score
 privilege that some machines withhold. The order among pods is the same.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.apimachinery.quantity import Quantity

@@ -1,7 +1,5 @@
 """Refuses the paths that the API accepts but that no system call can take. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 CONTAINER_PATH_FIELDS = ("workingDir", "terminationMessagePath", "volumeMounts", "volumeDevices")

@@ -3,8 +3,6 @@
 Source: kubernetes.io/docs/concepts/services-networking/dns-pod-service.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from orchestrator.kubelet.pods.pod import DnsConfig, Pod

@@ -1,7 +1,5 @@
 """Builds the configuration of a pod's sandbox: names, DNS, namespaces, host ports and sysctls. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from ipaddress import ip_address
 

@@ -1,7 +1,5 @@
 """Decides which pods the process runtime confines strictly."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.kubelet.pods.pod import Pod, is_static_uid

@@ -1,7 +1,5 @@
 """What drivers have done on a node: a mount is absent, present, or uncertain because a call has failed. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Tells the cluster which CSI drivers a node has: CSINode, and the node's labels and annotation."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Calls a CSI driver on its socket."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any
 

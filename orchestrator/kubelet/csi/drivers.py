@@ -3,8 +3,6 @@
 Nothing runs until a pod or an earlier start has created that directory. DRA drivers register there too.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import os

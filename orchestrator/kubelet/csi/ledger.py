@@ -1,7 +1,5 @@
 """What CSI drivers have mounted for which pod. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

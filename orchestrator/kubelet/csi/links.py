@@ -3,8 +3,6 @@
 Volumes appear as symbolic links instead of mounts, so that deleting the node's directory never deletes a volume.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Mapping

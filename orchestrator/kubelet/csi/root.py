@@ -4,8 +4,6 @@ CSI drivers are written for that path, and several nodes may share one machine. 
 container and the machine, so the directory of the node becomes a shared mount before the first such container starts.
 """
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

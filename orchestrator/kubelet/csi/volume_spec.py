@@ -1,7 +1,5 @@
 """What a pod's volume asks of a CSI driver, read from the pod and the PersistentVolume. Pure."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection
 from pathlib import Path

@@ -4,8 +4,6 @@ Each mount is in the ledger before the driver is asked, so that a kubelet that w
 that does not answer delays only the pods that use it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 from collections.abc import Iterable

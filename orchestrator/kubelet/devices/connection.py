@@ -1,7 +1,5 @@
 """The gRPC connection to a device plugin or a CSI driver, and the check that the connection still works."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A gRPC server that can stop while clients are connected."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any
 from weakref import WeakSet

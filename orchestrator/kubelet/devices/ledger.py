@@ -1,7 +1,5 @@
 """Which container has which devices. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

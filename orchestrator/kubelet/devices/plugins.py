@@ -4,8 +4,6 @@ Until the first plugin connects there is only the listening socket. Sockets are 
 descriptor, because a path to a socket has at most 107 bytes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

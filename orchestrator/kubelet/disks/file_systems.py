@@ -1,7 +1,5 @@
 """Creates, checks, mounts and expands the file system of a device, with the commands of ``k8s.io/mount-utils``."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -3,8 +3,6 @@
 The kernel's list of mounts is the actual state, so every step can be repeated, also by the next kubelet.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ Each node has that directory elsewhere (``csi.root``), and the engine does not k
 devices from a copy of such a spec, which has the real paths and a kind of its own.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -4,8 +4,6 @@ A pod neither reports its end nor disappears before that, because the control pl
 pod.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager

@@ -1,7 +1,5 @@
 """Keeps the registered DRA drivers of a node, and deletes the ResourceSlices of the drivers that are gone."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from pathlib import Path

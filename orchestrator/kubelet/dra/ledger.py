@@ -1,7 +1,5 @@
 """The ResourceClaims that drivers may have prepared on a node, and the pods that use them. Pure."""
 
-from __future__ import annotations
-
 import msgspec
 
 

@@ -1,7 +1,5 @@
 """One running instance of a DRA driver: its calls, its connection and the health of its devices."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any

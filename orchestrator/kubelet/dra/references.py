@@ -1,7 +1,5 @@
 """Finds the ResourceClaims of a pod, and checks that the pod may use them. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Compares what containers and pods have written with their limits of ephemeral storage."""
 
-from __future__ import annotations
-
 from typing import Protocol, runtime_checkable
 
 from orchestrator.apimachinery.quantity import Quantity

@@ -1,7 +1,5 @@
 """The eviction that a test injects: it ends a pod as memory pressure would, although the node has none."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from actors import Clock

@@ -1,7 +1,5 @@
 """What a machine runs out of, and which pod is evicted then, by the rules of ``pkg/kubelet/eviction``. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import NamedTuple
 

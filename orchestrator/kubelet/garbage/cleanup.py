@@ -1,7 +1,5 @@
 """Removes the containers, logs and local volumes of pods that have ended."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from actors.log import Log

@@ -3,8 +3,6 @@
 Unlike Kubernetes' kubelet it does not own the runtime, so it notes which images it pulls and leaves all others alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Removes the old attempts of containers in the background, so that no start waits for a removal."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Removes the containers and volumes of pods that neither the API server nor a manifest has."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Mapping
 
 from actors import Context

@@ -1,7 +1,5 @@
 """Records the images that a cluster has pulled. Only these may be deleted: the runtime also holds the user's images."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterable
 from functools import cached_property

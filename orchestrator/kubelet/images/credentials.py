@@ -4,8 +4,6 @@ Pull secrets have this format too. The matching rules are those of Kubernetes:
 kubernetes.io/docs/concepts/containers/images/#config-json.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from fnmatch import fnmatchcase

@@ -1,7 +1,5 @@
 """Lists, loads and removes the images of a node. Users see the messages of its errors."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from typing import Protocol, runtime_checkable

@@ -1,7 +1,5 @@
 """The node's own credentials for registries: those of ``docker login``, with its credential helpers."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Provides the image of a container or a volume, and decides whether a pod may use an image that is already present."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack
 from typing import NamedTuple

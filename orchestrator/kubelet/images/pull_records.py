@@ -3,8 +3,6 @@
 The rules follow KEP-2535 with its default policy: an image without a record was preloaded, and every pod may use it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections import Counter

@@ -4,8 +4,6 @@ A followed log can skip lines when the engine rotates its files. So the end of t
 the end of the copy, which proves that nothing lies between them. The copy is the only state, and survives restarts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Pods can write to the directory, so no symbolic link in it is followed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -4,8 +4,6 @@ Earlier releases also gave the node every name that the machine's ``/var/log`` l
 so that no directory that appears later, on the machine or in the node, moves a volume.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

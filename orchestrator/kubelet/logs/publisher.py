@@ -1,7 +1,5 @@
 """Keeps the logs of a node's containers in its ``/var/log``, as long as one of its pods mounts that directory."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Awaitable, Callable, Iterator

@@ -1,7 +1,5 @@
 """The metrics of a kubelet's work, with the names, labels and buckets of Kubernetes."""
 
-from __future__ import annotations
-
 from orchestrator.client.metrics.components import Histogram, Metric
 from orchestrator.kubelet.metrics.registry import Counter, Durations
 

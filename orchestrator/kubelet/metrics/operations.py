@@ -1,7 +1,5 @@
 """Counts and times the operations of a container runtime."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Awaitable, Callable
 from typing import Any

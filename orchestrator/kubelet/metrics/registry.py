@@ -4,8 +4,6 @@ The parts of a kubelet therefore need no reference to a registry, and the sample
 Outside an actor nothing is recorded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Counts how often the containers of a node have ended, by kind, exit code and reason, and logs failures."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Counts and times a kubelet's requests to the API server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Describes the settings of a node as a KubeletConfiguration, for ``/configz``. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from orchestrator.apimachinery.encoded import Object

@@ -4,8 +4,6 @@ Engines name a container's control group after the container's id, wherever they
 substitute: CRI has no disk traffic, and Docker counts no operations with cgroup v2.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """The heartbeat timers of a process. Nodes that renew their leases in the same second (a slot) share one timer."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 

@@ -1,7 +1,5 @@
 """Builds the Node and Lease objects of a kubelet: registration, conditions, heartbeats. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 import msgspec

@@ -4,8 +4,6 @@ If all registered at once, the requests and partial objects of a large fleet wou
 per node.
 """
 
-from __future__ import annotations
-
 import contextvars
 
 from actors import Ref

@@ -1,7 +1,5 @@
 """Writes the node's own objects to the API server: registration, lease, status. All steps are idempotent."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from sys import intern

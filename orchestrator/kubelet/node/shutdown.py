@@ -1,7 +1,5 @@
 """Ends the pods of a node whose machine shuts down, in stages by their priority (KEP-2000, KEP-2712). Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 import msgspec

@@ -1,7 +1,5 @@
 """A clock whose wall time is wrong by a constant, to test nodes with clock skew."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from actors import Clock

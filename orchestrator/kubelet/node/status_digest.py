@@ -1,7 +1,5 @@
 """Tells whether the part of a Node's status that its kubelet maintains has changed, apart from timestamps."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.kubelet.node.objects import HEALTHY_CONDITIONS

@@ -1,7 +1,5 @@
 """CPU and memory usage of a node and its pods, for ``metrics.k8s.io`` and the kubelet's API."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Protocol, runtime_checkable

@@ -1,7 +1,5 @@
 """Notices a runtime that passes its own health checks but no longer lists containers."""
 
-from __future__ import annotations
-
 from actors import Clock
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime

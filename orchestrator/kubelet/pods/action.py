@@ -1,7 +1,5 @@
 """The actions of a plan, which bring a pod from its observed to its specified state."""
 
-from __future__ import annotations
-
 import msgspec
 
 

@@ -4,8 +4,6 @@ The runtime forgets containers when the cluster stops, and the pod's status may 
 was unreachable, or the state has gone back. The files are in the pod's directory, so they are deleted with its volumes.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress

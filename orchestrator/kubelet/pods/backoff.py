@@ -1,7 +1,5 @@
 """Exponential back-off: 10 s, doubling up to 5 min, reset after 10 min without a failure. Pure."""
 
-from __future__ import annotations
-
 import msgspec
 
 from actors.delays import compute_delay

@@ -4,8 +4,6 @@ A pod that could not be read, admitted or checked is *held*: it keeps its contai
 nothing for the pod but end it. After a failed sync, the pod is still observed and probed, but its actions wait.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 

@@ -1,7 +1,5 @@
 """Moves the deadlines of a pod along with a jump of the wall clock, so that every wait keeps its length. Pure."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from orchestrator.kubelet.pods.backoff import Backoff

@@ -1,7 +1,5 @@
 """Records Events about pods, with the reasons and messages of Kubernetes. They never contain secrets."""
 
-from __future__ import annotations
-
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
 from orchestrator.kubelet.pods.observed import TerminationVerdict
 from orchestrator.kubelet.pods.pod import Pod

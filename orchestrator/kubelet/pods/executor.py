@@ -1,7 +1,5 @@
 """Executes the actions of a plan on the runtime and records their results in the pod's observed state."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Coroutine, Iterable, Mapping

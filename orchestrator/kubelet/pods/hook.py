@@ -1,7 +1,5 @@
 """Runs a lifecycle hook: a command in the container, an HTTP request to it, or a sleep."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 import msgspec

@@ -4,8 +4,6 @@ A restarted kubelet rebuilds it: the runtime keeps attempts and exit statuses, p
 their first step.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.kubelet.pods import pod as view

@@ -6,8 +6,6 @@ This corresponds to ``computePodActions`` of Kubernetes. Unlike there, stopping 
 when the pod must be planned again.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.kubelet.pods import action

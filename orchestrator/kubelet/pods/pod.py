@@ -4,8 +4,6 @@ Decoding skips all other fields, such as affinity and the sources of volumes. Th
 create a container that needs more.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -5,8 +5,6 @@ finished init container would be reported as waiting. The node's archive or the 
 container ended. A container that was removed while it was running counts as killed, so its restart policy applies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

@@ -1,7 +1,5 @@
 """The quality of service class of a pod. Pure."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.api.pod import qos

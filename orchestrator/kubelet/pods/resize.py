@@ -4,8 +4,6 @@ The spec says what is wanted. Only a pod with an unfinished resize has a ``Resiz
 ``ResizeState`` is rebuilt from the pod's status.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Protocol

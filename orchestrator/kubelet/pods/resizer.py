@@ -1,7 +1,5 @@
 """Decides which in-place resizes the node grants, applies them, and records their progress."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

@@ -3,8 +3,6 @@
 The container's ``restartPolicyRules`` come first, then its ``restartPolicy``, then that of the pod.
 """
 
-from __future__ import annotations
-
 from orchestrator.kubelet.pods.backoff import Backoff, next_attempt_time
 from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod
 from orchestrator.kubelet.pods.pod import Container, Pod, PodSpec, is_sidecar

@@ -4,8 +4,6 @@ A simulated container exists only in the memory of a process. If that process is
 of a worker process, the status is all that is left. Its times have whole seconds, so a run may end a second early.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from math import log2

@@ -1,7 +1,5 @@
 """Decides when a failed action is tried again, and which other actions wait for that retry. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import msgspec

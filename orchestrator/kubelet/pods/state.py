@@ -1,7 +1,5 @@
 """One pod that a kubelet holds: the bytes of its object, what is observed of it, what was written of it."""
 
-from __future__ import annotations
-
 from sys import intern
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Executes the actions that stop a container: its preStop hook, its stop signal and SIGKILL."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from functools import partial

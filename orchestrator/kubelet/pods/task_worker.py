@@ -1,7 +1,5 @@
 """Syncs each pod in a task of its own, for runtimes whose operations take time."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from orchestrator.kubelet.metrics.definitions import POD_START_DURATION, POD_WORKER_DURATION

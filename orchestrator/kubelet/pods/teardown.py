@@ -1,7 +1,5 @@
 """Ends a suspended pod without its plan: no hook runs, and all containers are stopped at once."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from orchestrator.apimachinery.encoded import encode_part

@@ -1,7 +1,5 @@
 """Plans the end of a pod: main containers, sidecars in reverse order, sandbox and files, the API object. Pure."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from orchestrator.kubelet.pods import action

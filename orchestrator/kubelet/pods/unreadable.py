@@ -1,7 +1,5 @@
 """What a kubelet keeps of a pod whose object it could not read: enough to leave the pod alone and to delete it."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from orchestrator.apimachinery.encoded import decode_part, encode_part

@@ -1,7 +1,5 @@
 """The wake-up times of a kubelet's pods: one heap, and one timer for the earliest."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable
 

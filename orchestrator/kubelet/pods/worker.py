@@ -1,7 +1,5 @@
 """Drives one pod to its specified state: observe, plan and execute until the plan is empty, then set a wake-up time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Container, Coroutine, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The client of gRPC probes: calls ``grpc.health.v1.Health/Check`` over HTTP/2."""
 
-from __future__ import annotations
-
 import ssl
 
 from multidict import CIMultiDict

@@ -1,7 +1,5 @@
 """HTTP probes. As in Kubernetes they verify no certificate, and follow redirects only on the same host."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncIterable, AsyncIterator, Callable

@@ -1,7 +1,5 @@
 """Runs the due probes of a pod and records their results."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from actors import Clock

@@ -1,7 +1,5 @@
 """Probes of real containers: HTTP, TCP, gRPC health and commands."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """The interface through which the kubelet probes containers, and its simulated implementation."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Protocol
 
 import msgspec

@@ -1,7 +1,5 @@
 """Restores probe results from a pod's status, so that a ready pod stays ready when its kubelet restarts. Pure."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from orchestrator.kubelet.pods.observed import ObservedPod

@@ -4,8 +4,6 @@ Until a startup probe has passed, the other probes do not run (KEP-950). A start
 failure threshold makes the container unhealthy for good; readiness can change back.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from math import ceil
 

@@ -1,7 +1,5 @@
 """The containers for which a kubelet cannot build a configuration. Such a container waits, and is tried again."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.container_config.environment import expand_references
 from orchestrator.kubelet.container_config.paths import check_sub_path

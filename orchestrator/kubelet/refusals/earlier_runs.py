@@ -1,7 +1,5 @@
 """What has run before is not checked again, so that a refusal of a later release stops no workload. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.pod import Pod
 

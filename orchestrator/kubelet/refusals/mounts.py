@@ -1,7 +1,5 @@
 """The mounts that runc cannot make."""
 
-from __future__ import annotations
-
 import posixpath
 
 from orchestrator.apimachinery.bounded_cache import bounded_cache

@@ -1,7 +1,5 @@
 """The sandboxes that a node cannot create. Pure."""
 
-from __future__ import annotations
-
 import re
 
 from orchestrator.apimachinery.names import normalize_sysctl_name

@@ -1,7 +1,5 @@
 """The containers that runc or the kernel cannot start. The attempt ends at once, and the restart policy applies."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

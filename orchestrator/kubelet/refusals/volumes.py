@@ -1,7 +1,5 @@
 """The volumes that a kubelet cannot mount. The sources are ``pkg/volume`` and ``pkg/kubelet/volumemanager``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import PurePosixPath
 

@@ -4,8 +4,6 @@ The kubelet's certificate must be signed by the authority that its Node object n
 administrators, can write that object. The kubelet authenticates the API server by a certificate of the cluster's CA.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The actor that represents the kubelet of a node on another machine."""
 
-from __future__ import annotations
-
 from typing import Any, assert_never
 
 import msgspec

@@ -1,7 +1,5 @@
 """One session with a kubelet on another machine, as the stream that a ``SessionActor`` owns."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 
 import aiohttp

@@ -4,8 +4,6 @@ The first matching rule applies. By ``DEFAULT_RULES`` the pods of a Job complete
 Kubernetes tests expect it to be missing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from functools import cached_property

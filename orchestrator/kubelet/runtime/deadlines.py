@@ -1,7 +1,5 @@
 """Gives the operations of a runtime a deadline, so that a silent engine causes a failure and not an endless wait."""
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import inspect

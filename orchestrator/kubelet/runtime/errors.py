@@ -1,7 +1,5 @@
 """The errors of runtimes. ``reason`` appears in the waiting state of a container and in Events."""
 
-from __future__ import annotations
-
 
 class RuntimeFailure(Exception):
     """An operation failed. The kubelet shows ``reason`` and ``message`` and retries later."""

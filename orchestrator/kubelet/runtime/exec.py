@@ -1,7 +1,5 @@
 """Runs a command in a container to its end and collects the output."""
 
-from __future__ import annotations
-
 import asyncio
 
 from orchestrator.kubelet.runtime.errors import ExecTimeout

@@ -1,7 +1,5 @@
 """Finds and measures the file system on which a container engine keeps its images."""
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress

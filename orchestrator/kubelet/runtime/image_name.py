@@ -1,7 +1,5 @@
 """Checks the name of an image by the grammar that registries and container engines share. Pure."""
 
-from __future__ import annotations
-
 import re
 
 from orchestrator.apimachinery.bounded_cache import bounded_cache

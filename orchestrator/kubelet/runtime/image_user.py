@@ -1,7 +1,5 @@
 """Checks the user of a container or its image for ``runAsNonRoot``. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 

@@ -1,7 +1,5 @@
 """Removes the containers that an earlier daemon had created but not started. A failure does not stop the node."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping

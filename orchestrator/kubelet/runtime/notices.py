@@ -4,8 +4,6 @@ Simulated containers and faults write the record. pytest's summary, the report o
 faults and ``podium test`` read it. Pure.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Makes an OOM kill end the whole container on cgroup v2, as the kubelet does. Docker has no such setting. Blocking."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

@@ -4,8 +4,6 @@ With cgroup v2, a runtime learns of an OOM kill from a counter in the container'
 group as soon as it is empty, often before the runtime has read the counter.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterable, Iterator

@@ -4,8 +4,6 @@ The runtime creates the groups of containers in it. That takes a runtime on this
 itself, not through systemd, and a daemon that runs as root.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator

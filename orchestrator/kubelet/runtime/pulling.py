@@ -1,7 +1,5 @@
 """Applies a pull policy for the runtimes that store images: tries each mirror and each credential in turn."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Lists the containers of a node at intervals, because the event stream of an engine can die without an error."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress

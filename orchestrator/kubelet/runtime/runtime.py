@@ -4,8 +4,6 @@ A runtime executes and reports. Restarts, back-off, grace periods and probes are
 identified by pod UID, name and attempt, and the runtime refuses to create the same attempt twice.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from enum import StrEnum

@@ -5,8 +5,6 @@ All nodes of a process share a ``SimulatedWorld`` with the behaviours, the addre
 through ``notify``. Clock and random source are injected, so runs are reproducible.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 from collections.abc import AsyncIterator, Callable, Sequence

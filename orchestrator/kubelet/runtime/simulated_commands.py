@@ -1,7 +1,5 @@
 """The commands that a rule in YAML describes, and the error for a command that nothing describes. Pure."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The log of a simulated container, and the sessions that read it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import AsyncIterator, Iterable

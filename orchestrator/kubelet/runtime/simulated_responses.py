@@ -1,7 +1,5 @@
 """Responses of simulated containers to exec and to HTTP requests."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from http import HTTPStatus

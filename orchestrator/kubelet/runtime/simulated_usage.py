@@ -1,7 +1,5 @@
 """The CPU and memory usage of simulated containers."""
 
-from __future__ import annotations
-
 from orchestrator.kubelet.runtime.behaviour import Behaviour
 from orchestrator.kubelet.runtime.runtime import ContainerMetrics, RuntimeContainer
 from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld

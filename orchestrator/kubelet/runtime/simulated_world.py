@@ -1,7 +1,5 @@
 """What the simulated nodes of a process share: behaviours, addresses, and one heap of timers."""
 
-from __future__ import annotations
-
 import asyncio
 import contextvars
 import heapq

@@ -1,7 +1,5 @@
 """A simulated runtime whose operations take time, so that simulations run the kubelet as it runs on real nodes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

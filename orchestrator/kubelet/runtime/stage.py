@@ -1,7 +1,5 @@
 """The controls of a container that a coroutine simulates: logs, readiness, HTTP responses, resource usage."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The file into which a container may write why it ended. Blocking: call it in a thread."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 MAX_MESSAGE_BYTES = 4096

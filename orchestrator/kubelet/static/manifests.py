@@ -1,7 +1,5 @@
 """Reads the manifests of a node's static pods, and gives them the defaults and the validation of the API server."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator
 from pathlib import Path

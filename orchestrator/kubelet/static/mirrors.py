@@ -3,8 +3,6 @@
 A mirror pod is never run, and nothing that happens to it reaches its static pod.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 import msgspec

@@ -4,8 +4,6 @@ The uid of a static pod is a hash of its manifest. So a changed manifest is anot
 before it has ended, and a restarted kubelet finds the containers of an unchanged one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from actors import Clock, Context

@@ -3,8 +3,6 @@
 Conditions of other components, such as readiness gates, are kept unchanged.
 """
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.kubelet.pods import resize

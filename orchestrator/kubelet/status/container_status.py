@@ -1,7 +1,5 @@
 """The status of one container: its current state (waiting, running or terminated) and its last one. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.kubelet.pods.backoff import format_go_duration

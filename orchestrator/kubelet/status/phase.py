@@ -4,8 +4,6 @@ Pending: an init container has not finished, or a main container has not started
 Running: a container runs or will be restarted. Succeeded or Failed: all containers have ended for good.
 """
 
-from __future__ import annotations
-
 from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
 from orchestrator.kubelet.pods.restart import find_restart_all_trigger, get_restart_policy, should_restart, will_restart

@@ -1,7 +1,5 @@
 """Computes the status of a pod from its observed state. Pure."""
 
-from __future__ import annotations
-
 from operator import itemgetter
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Writes pod statuses to the API server. All pending writes go out as one batch, one batch at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 

@@ -4,8 +4,6 @@ Development servers and databases often listen on localhost alone. A pod with a 
 with the machine's other programs, so only the pod's own servers are reached, unless it has ``hostNetwork``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ctypes

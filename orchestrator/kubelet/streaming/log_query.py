@@ -3,8 +3,6 @@
 Source: kubernetes.io/docs/concepts/cluster-administration/system-logs/#log-query.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

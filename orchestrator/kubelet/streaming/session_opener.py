@@ -1,7 +1,5 @@
 """Opens logs, exec, attach and port-forward sessions on a node. Users see the messages of its errors."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator, Mapping
 from functools import partial

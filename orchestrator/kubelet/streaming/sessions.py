@@ -1,7 +1,5 @@
 """The kubelet's side of logs, exec, attach and port-forward: one child actor per session."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import suppress

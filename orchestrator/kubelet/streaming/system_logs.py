@@ -4,8 +4,6 @@ The machine may be a workstation whose logs do not concern the cluster, so its o
 settings. Pods with a hostPath volume can write to the log directory, so links that leave it are not followed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import html
 import os

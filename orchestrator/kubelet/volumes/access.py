@@ -1,7 +1,5 @@
 """Reads from the security contexts of a pod who uses its volumes. Pure."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from orchestrator.apimachinery.encoded import Object

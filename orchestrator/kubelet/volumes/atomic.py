@@ -4,8 +4,6 @@
 new generation beside the old one and then replaces ``..data`` with one rename.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

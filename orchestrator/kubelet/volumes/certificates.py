@@ -3,8 +3,6 @@
 The keys are in memory only: after a restart of the kubelet each volume gets a new key and certificate.
 """
 
-from __future__ import annotations
-
 import asyncio
 import base64
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Prepares the directories of PersistentVolumes for the pods of one node."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from pathlib import Path

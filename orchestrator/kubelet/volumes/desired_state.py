@@ -1,7 +1,5 @@
 """The volumes that a node must set up for a pod: only those that a container uses. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from orchestrator.apimachinery.encoded import Object

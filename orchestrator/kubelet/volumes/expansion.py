@@ -1,7 +1,5 @@
 """Lets a file system grow after its volume was enlarged, and reports the progress in the status of the claim."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from actors import Clock

@@ -4,8 +4,6 @@ The engine creates a path that the daemon may not create. If the engine cannot e
 directory. A substitute stays in use when the real path appears, so that no pod loses its files.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import os

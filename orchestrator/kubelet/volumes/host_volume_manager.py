@@ -1,7 +1,5 @@
 """The ``VolumeManager`` for real containers. ``container_config.builder`` builds their configuration."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ Each image is unpacked once for all pods of the node. A pod's volume is a symbol
 image that no link leads to any more is deleted.
 """
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Measures ``emptyDir`` volumes against their ``sizeLimit``. Blocking: call it in a thread."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -5,8 +5,6 @@ own data directory. The rest of that path is ignored, because it is wrong after 
 into the original cluster after the data directory was copied.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Sequence

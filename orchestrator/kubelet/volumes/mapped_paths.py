@@ -1,7 +1,5 @@
 """Applies the setting ``hostPaths``, by which a path of a node stands for another path of the machine. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -4,8 +4,6 @@ With the permission to mount, each volume is a tmpfs of its own, whose size the 
 directory below ``find_memory_folder``, and the volume's path is a symbolic link to that directory.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import zlib

@@ -1,7 +1,5 @@
 """Counts the volumes of a node and times their mounts, by the names that their plugins have in Kubernetes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """The ``mountOptions`` of a volume that is a directory of the machine. Its bind mount can only be read-only. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure

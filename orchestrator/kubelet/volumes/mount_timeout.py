@@ -3,8 +3,6 @@
 Threads of ``asyncio.to_thread`` are few and shared by all pods, so each of these operations gets one of its own.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

@@ -1,7 +1,5 @@
 """Volumes that must be mounted before a container can use them: CSI volumes, NFS exports and local disks."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

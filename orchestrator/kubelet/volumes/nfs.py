@@ -1,7 +1,5 @@
 """Mounts NFS exports for pods. A server that does not answer delays only the pods that use it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -7,8 +7,6 @@ Up to Podium 0.7, all paths were the machine's. A cluster from then keeps the pa
 had at the upgrade. It refuses other paths that have files, because an empty directory may take the place of data.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import threading

@@ -5,8 +5,6 @@ The kernel lets only root choose any group. Without an ``OwnerSetter``, a daemon
 permissions that the group should have; its data directory is closed to other users of the machine.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

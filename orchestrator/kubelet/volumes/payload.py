@@ -1,7 +1,5 @@
 """Computes the files of configMap, secret, downwardAPI and projected volumes."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import msgspec

@@ -1,7 +1,5 @@
 """Deletes directories of volumes."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Awaitable, Callable

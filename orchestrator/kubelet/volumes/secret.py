@@ -1,7 +1,5 @@
 """Keeps the volumes that hold Secrets, tokens and private keys off the disk. Blocking: call it in a thread."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """The ``VolumeManager`` of simulated nodes. They have no files, but check that what a pod refers to exists."""
 
-from __future__ import annotations
-
 import msgspec
 
 from actors import Clock

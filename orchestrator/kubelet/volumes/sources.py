@@ -1,7 +1,5 @@
 """Reads ConfigMaps, Secrets and other objects for volumes with a short cache, and requests service account tokens."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Creates the paths inside of volumes that mounts need: a ``subPath``, or the place of a nested mount. Blocking."""
 
-from __future__ import annotations
-
 import os
 import stat
 import subprocess

@@ -1,7 +1,5 @@
 """Combines the certificates of ClusterTrustBundles for a projected volume. Pure."""
 
-from __future__ import annotations
-
 import base64
 import re
 import textwrap

@@ -1,7 +1,5 @@
 """The interface that provides a pod's volumes and the configuration of its sandbox and containers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 

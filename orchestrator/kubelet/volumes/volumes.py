@@ -1,7 +1,5 @@
 """Creates and locates the volumes of the pods of one node."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Awaitable, Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Completes replies that end with an alias: most programs ask for addresses and follow no CNAME themselves."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 from dns.rdatatype import RdataType

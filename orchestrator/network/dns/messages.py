@@ -4,8 +4,6 @@ dnspython parses and encodes the names and the data of records. Its ``Message`` 
 so this module uses that class only for other servers' replies.
 """
 
-from __future__ import annotations
-
 import io
 import struct
 from bisect import bisect

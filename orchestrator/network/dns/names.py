@@ -8,8 +8,6 @@
 | ``ADDRESS.NAMESPACE.pod`` | the address, whether a pod has it or not |
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Reads the name servers in ``resolv.conf`` files."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator
 from pathlib import Path

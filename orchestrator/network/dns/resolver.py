@@ -1,7 +1,5 @@
 """Answers DNS queries for names in the cluster as CoreDNS does (Kubernetes DNS specification 1.1.0). Pure."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable, Sequence
 

@@ -4,8 +4,6 @@ All its state can be listed again after a restart. Names in the cluster are answ
 queries run in tasks of their own, limited by ``upstream.MAX_IN_FLIGHT``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

@@ -1,7 +1,5 @@
 """Forwards queries to the name servers that the machine itself uses."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import cast

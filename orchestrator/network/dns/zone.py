@@ -1,7 +1,5 @@
 """The names in the cluster: Services and their endpoints. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterable, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Keeps the zone up to date with the informers' caches. An object that fails keeps its previous records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from actors import Context

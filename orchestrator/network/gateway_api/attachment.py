@@ -1,7 +1,5 @@
 """Which HTTPRoutes attach to which listeners of a Gateway, and whether their backends exist. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The other objects that listeners and routes depend on, such as Services, Secrets and ReferenceGrants. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import NamedTuple
 

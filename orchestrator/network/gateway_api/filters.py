@@ -1,7 +1,5 @@
 """The filters of HTTPRoutes: redirects, rewritten paths and changed headers. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

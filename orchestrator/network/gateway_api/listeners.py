@@ -1,7 +1,5 @@
 """The listeners of a Gateway: which are valid, and which routes they allow. Pure."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from contextlib import suppress

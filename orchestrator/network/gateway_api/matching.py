@@ -1,7 +1,5 @@
 """Finds the route rule that serves a request, by the precedence that Gateway API defines. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple

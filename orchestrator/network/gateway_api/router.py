@@ -1,7 +1,5 @@
 """The actor that serves Gateways: it follows their objects, and writes their status."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """What one route adds to the listeners of its Gateways, and the tables of a Gateway's ports. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 

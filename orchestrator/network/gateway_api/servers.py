@@ -4,8 +4,6 @@ The Service has the Gateway's address and ports. Its endpoints are the ports at 
 Gateway.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial

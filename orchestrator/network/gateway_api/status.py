@@ -1,7 +1,5 @@
 """The status of GatewayClasses, Gateways and HTTPRoutes. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from orchestrator.apimachinery import conditions

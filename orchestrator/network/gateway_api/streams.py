@@ -1,7 +1,5 @@
 """Forwards the connections of TCPRoutes and TLSRoutes as plain byte streams."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,7 +1,5 @@
 """The redirects, rewrites and CORS headers that annotations of ingress-nginx ask for. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from urllib.parse import quote

@@ -1,7 +1,5 @@
 """The endpoints behind a port of a Service, from the caches."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 

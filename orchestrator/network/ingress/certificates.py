@@ -1,7 +1,5 @@
 """The certificate of each host, from the Secrets that Ingresses name in ``spec.tls``."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import ssl

@@ -1,7 +1,5 @@
 """The CORS filter of HTTPRoutes, which decides which origins may read the responses. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 

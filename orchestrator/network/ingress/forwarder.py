@@ -3,8 +3,6 @@
 Bodies pass through in chunks, in both directions, so their size does not matter.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence

@@ -4,8 +4,6 @@ The routers run on the machine's network. Without this guard, an ExternalName or
 a server that listens only on localhost, or the metadata service of a cloud.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import socket

@@ -4,8 +4,6 @@ A host belongs to the namespace of the oldest Ingress that has a certificate for
 can replace the certificate. Within that namespace, the newest Ingress decides.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple

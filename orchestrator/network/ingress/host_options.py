@@ -3,8 +3,6 @@
 Here only the Ingresses of one namespace share these options, so that no tenant changes the routes of another.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

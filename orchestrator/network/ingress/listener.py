@@ -1,7 +1,5 @@
 """The HTTP and HTTPS servers of the router."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Copies of requests for backends whose responses nobody reads."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterable, AsyncIterator
 from typing import NamedTuple
 

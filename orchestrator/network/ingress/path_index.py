@@ -1,7 +1,5 @@
 """Finds the rules that may match a path, without a visit to every rule of the host. Pure."""
 
-from __future__ import annotations
-
 
 class PathIndex[Rule]:
     """Rules by their path, without its final slashes.

@@ -1,7 +1,5 @@
 """Answers the requests for Ingresses: finds the rule, and then redirects, refuses or forwards the request."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from itertools import count

@@ -1,7 +1,5 @@
 """The actor of the Ingress router. It owns the listener and the table, and follows the objects."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Everything that the router computes from a set of Ingresses together: the table and the warnings. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Writes the addresses and ports of the router into the status of its Ingresses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from ipaddress import ip_address
 

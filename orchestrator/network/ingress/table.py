@@ -1,7 +1,5 @@
 """Which backend serves a request, by host and path, as the Ingress API defines it. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

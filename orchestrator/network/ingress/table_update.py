@@ -5,8 +5,6 @@ certificate or regular expressions. The Ingresses of a host have few distinct in
 Ingresses, and of one Ingress for each influence, has the same rules for that route as the table of all Ingresses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Makes a router's writes in the background, so that a slow API server delays no change of the routes."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager

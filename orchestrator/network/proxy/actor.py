@@ -5,8 +5,6 @@ actor's only state. Every start of the actor creates a new dataplane. A sync vis
 addresses that a change affects. The first sync and the retries have no scope, and visit everything.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack

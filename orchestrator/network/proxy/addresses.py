@@ -5,8 +5,6 @@ containers with their own network cannot. With it, each ClusterIP gets a local r
 was, because the machine may reach other hosts there through its default route.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import ipaddress

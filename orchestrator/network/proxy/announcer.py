@@ -3,8 +3,6 @@
 Without the announcement, a neighbour keeps sending to the previous machine until its ARP entry expires.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterable

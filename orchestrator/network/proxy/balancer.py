@@ -1,7 +1,5 @@
 """Chooses the endpoint for a new connection: round robin, or the client's previous one with session affinity."""
 
-from __future__ import annotations
-
 import random
 import socket
 from collections import OrderedDict

@@ -5,8 +5,6 @@ machines with endpoints answer instead, because only they can pass the client's 
 is in the network of the address, the usual machines answer and masquerade.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from enum import Enum, auto
 

@@ -1,7 +1,5 @@
 """The endpoints in the EndpointSlices of a Service, with their readiness and topology hints. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple

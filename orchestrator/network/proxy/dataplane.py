@@ -1,7 +1,5 @@
 """The interface that executes a proxy's plans."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Protocol

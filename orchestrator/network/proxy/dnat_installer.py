@@ -1,7 +1,5 @@
 """Loads the DNAT rules of Services into the kernel. The rules stay when the daemon ends."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Hashable, Mapping
 from dataclasses import replace

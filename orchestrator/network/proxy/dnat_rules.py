@@ -24,8 +24,6 @@ So a usual Service has no chain of its own: the kernel loads map elements much f
 ``six/``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -16,8 +16,6 @@ too late to send a connection of this machine to a pod. Such a connection goes t
 | ``to-relays``, ``from-relays`` | prerouting, output | rewrite each packet between a program and a relay |
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple

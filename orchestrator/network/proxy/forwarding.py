@@ -11,8 +11,6 @@ could send packets from or to a loopback address only with ``route_localnet``, w
 listen there.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections.abc import Callable, Collection, Mapping

@@ -3,8 +3,6 @@
 A balancer asks each node at the Service's ``healthCheckNodePort`` and sends traffic only to those that answer 200.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Reports the ports of Services that the daemon cannot open, each with a remedy that the user can follow."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Sequence

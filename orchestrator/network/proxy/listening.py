@@ -3,8 +3,6 @@
 An IPv4 address that is local through a route needs no option. Any other address needs ``IP_FREEBIND``.
 """
 
-from __future__ import annotations
-
 import socket
 from typing import Any
 

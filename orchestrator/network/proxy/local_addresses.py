@@ -1,7 +1,5 @@
 """Chooses the addresses of Services at which this machine answers, and makes them local."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import cache
 from ipaddress import IPv4Address, IPv4Network

@@ -4,8 +4,6 @@ The reservation fails if a program of this machine has the port. The kernel then
 never takes the traffic of that program.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """The difference between the open and the desired service ports."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ The cluster assigns ClusterIPs, NodePorts and the addresses of its load balancer
 *claims* an external IP, so a claim never takes traffic from what the cluster has assigned.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Container, Iterable, Mapping
 from typing import NamedTuple
 

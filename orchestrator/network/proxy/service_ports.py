@@ -1,7 +1,5 @@
 """The service ports of a Service: addresses and ports that clients connect to, each with its endpoints. Pure."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

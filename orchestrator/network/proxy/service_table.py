@@ -1,7 +1,5 @@
 """What each Service needs from this machine: its service ports, addresses and health checks. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 A ClusterIP is open to all clients, even if it is also the load balancer's address.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable
 

@@ -4,8 +4,6 @@ A load balancer asks ``/healthz`` whether a node can forward the traffic of Serv
 Cluster``. Services with the policy ``Local`` have their own checks, which ``health`` serves.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from aiohttp import web

@@ -1,7 +1,5 @@
 """Which endpoints serve the clients of which node: traffic policies and the hints of EndpointSlices. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

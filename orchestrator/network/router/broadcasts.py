@@ -3,8 +3,6 @@
 One frame reaches all pods, whatever their policies allow. So the router repeats nothing while any policy exists.
 """
 
-from __future__ import annotations
-
 from orchestrator.machine_network.pod_routes import RouterAddresses
 
 TABLE = "ip podium-broadcasts"

@@ -1,7 +1,5 @@
 """Finds out whether the router can load all kinds of rules. Some kernels have nftables without its modules."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from orchestrator.network.proxy.candidates import Endpoint

@@ -1,7 +1,5 @@
 """The daemon's side of ``program``."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 from collections.abc import Callable

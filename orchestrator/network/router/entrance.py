@@ -3,8 +3,6 @@
 The nodes have a loopback address there, which a pod translates to an address of the router.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Ends stale UDP flows in the router, as ``nftables.flows`` does on the machine."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Mapping

@@ -8,8 +8,6 @@ address.
 On a rootless engine, the Ingresses listen in the router (``entrance``). Egress policies apply to that traffic too.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Awaitable, Callable, Collection, Hashable, Iterable, Mapping
 from contextlib import suppress

@@ -4,8 +4,6 @@ It runs as ``python -I -S -c SOURCE RANGE PATH``. Its environment has the router
 ``socket_server`` and of ``nftables.worker``. A request is one letter and a message in the format of that worker.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

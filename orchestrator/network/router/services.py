@@ -10,8 +10,6 @@ A firewall or the engine may keep the router from the endpoints of the last row,
 Service has ordinary pods too, the router leads pods from its other frontends to those pods, so that policies apply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """An nftables table in the router."""
 
-from __future__ import annotations
-
 from orchestrator.machine_network.router_state import RouterMode, read_router_state
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.kernel import NftablesTable

@@ -1,7 +1,5 @@
 """Keeps the routes to other machines as the Node objects say."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Collection, Iterable
 
 from actors import Actor, Exit, Tell

@@ -4,8 +4,6 @@ A rootless engine has its bridges in a network namespace of its own, so this mac
 proxies, routers and webhooks all connect through three methods of the loop, which ``ConnectionRedirector`` overrides.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import os

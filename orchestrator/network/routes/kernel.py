@@ -3,8 +3,6 @@
 The routes have a protocol number and the owner's metric, by which the next start finds them.
 """
 
-from __future__ import annotations
-
 import hashlib
 import ipaddress
 import socket

@@ -1,7 +1,5 @@
 """Which address ranges are behind which machine. Pure."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Collection, Iterable
 from typing import NamedTuple

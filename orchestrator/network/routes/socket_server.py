@@ -7,8 +7,6 @@ the end of its connection that this program has ended, or that the mode of the r
 It imports only the standard library. ``router.program`` adds further requests.
 """
 
-from __future__ import annotations
-
 import os
 import selectors
 import socket

@@ -1,7 +1,5 @@
 """Sockets in the network namespace of the network container, from its ``socket_server``."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import ipaddress

@@ -5,8 +5,6 @@ pod updates only the counters that match its class. The least recently used coun
 from the classes when they are needed again.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Anchors are the keys under which an index finds pods or nodes, such as a namespace with a label."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator
 
 from orchestrator.scheduler.constraints.terms import Labels, PodSelector

@@ -1,7 +1,5 @@
 """A pod's node affinity, and the keys under which an index finds the nodes that its terms can match."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import msgspec

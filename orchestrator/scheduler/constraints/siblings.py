@@ -1,7 +1,5 @@
 """Which pods belong together for default spreading: those that the same Services or workload select (KEP-1258)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.apimachinery.encoded import Object

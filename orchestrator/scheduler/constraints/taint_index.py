@@ -1,7 +1,5 @@
 """Counts the untolerated taints of each distinct set of taints. Only the taints that a pod names are compared."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Taints of nodes and tolerations of pods (KEP-166, numeric operators KEP-5471)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

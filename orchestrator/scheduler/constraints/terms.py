@@ -3,8 +3,6 @@
 Each term has a ``key``, a canonical string: pods with equal terms share the counts that are kept for them.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ It goes through the requests in order, tries the options of each in order and th
 and backtracks. So it finds the same allocation as kube-scheduler, and finds one whenever one exists.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The engine's handling of ResourceClaims: pods that have a node and wait for their claims, and claims to release."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from random import Random

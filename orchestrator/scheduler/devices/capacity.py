@@ -1,7 +1,5 @@
 """How much of a device's capacity a request consumes, by the device's request policies (KEP-5075)."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 

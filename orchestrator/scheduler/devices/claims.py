@@ -1,7 +1,5 @@
 """A ResourceClaim as the allocator reads it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from dataclasses import dataclass

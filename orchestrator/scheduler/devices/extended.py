@@ -1,7 +1,5 @@
 """The claim that stands for the extended resources of a pod, where a DeviceClass provides them (KEP-5004)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The actor's handling of ResourceClaims: feeds the engine from the caches of claims and devices, and starts writes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 

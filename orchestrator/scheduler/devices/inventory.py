@@ -1,7 +1,5 @@
 """The devices that drivers publish, by pool, and those that each node can reach."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field

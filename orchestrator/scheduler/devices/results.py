@@ -1,7 +1,5 @@
 """The devices that were picked for a claim, as its ``status.allocation``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from random import Random
 from uuid import UUID

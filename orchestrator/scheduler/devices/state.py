@@ -1,7 +1,5 @@
 """Claims and devices as the scheduler knows them: what the caches show, and allocations that are being written."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Which devices are allocated, and how much of each shared device."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 

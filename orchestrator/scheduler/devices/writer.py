@@ -4,8 +4,6 @@ Every write is conditional on the revision that was read just before, and the wr
 in which they were decided. A write without a definite response may have been made, so it is repeated until it has one.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Prefers nodes whose resources the pod brings closer to equal utilization. The score is 75 if nothing changes."""
 
-from __future__ import annotations
-
 import numpy as np
 from numpy.typing import NDArray
 

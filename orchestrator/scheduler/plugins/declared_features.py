@@ -1,7 +1,5 @@
 """``status.declaredFeatures``: a pod that uses a recent feature needs a node that declares the feature."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import numpy as np

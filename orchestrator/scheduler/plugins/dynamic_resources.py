@@ -3,8 +3,6 @@
 The work is done in ``scheduler/devices/``, which is imported when the first pod needs it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Room for the pod's requests, and a score by utilization: least, most or requested-to-capacity."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import Enum

@@ -4,8 +4,6 @@ All nodes of a group are feasible, or none is. A group is the nodes of one domai
 nodes with equal numbers of matching pods.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Prefers nodes that already have the pod's images, weighted by their size and by how many nodes have them."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from orchestrator.scheduler.framework import MAX_SCORE, Nodes, Scope, Score

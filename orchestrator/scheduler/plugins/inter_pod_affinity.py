@@ -1,7 +1,5 @@
 """Inter-pod affinity and anti-affinity: the pod's own terms, and the terms of placed pods that select the pod."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

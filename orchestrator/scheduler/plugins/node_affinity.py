@@ -1,7 +1,5 @@
 """``nodeSelector`` and node affinity, required and preferred. Each distinct label value is compared only once."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """``spec.nodeName``: only the named node can take the pod."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Scope

@@ -1,7 +1,5 @@
 """Host ports: on each node, one pod can use a protocol, address and port. 0.0.0.0 stands for every address."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

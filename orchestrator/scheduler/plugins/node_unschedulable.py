@@ -1,7 +1,5 @@
 """``spec.unschedulable`` (cordon) excludes a node, unless the pod tolerates the taint for unschedulable nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.api.reason import Reason, format_names

@@ -1,7 +1,5 @@
 """The topology spread constraints of one shape, with the number of matching pods in each domain during a run."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

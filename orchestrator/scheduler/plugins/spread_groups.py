@@ -4,8 +4,6 @@ Nodes in the same domains and with equal numbers of matching pods of their own h
 such groups: the number of zones times a few counts.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Which setting of a ``DoNotSchedule`` topology spread constraint rejects a node."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from orchestrator.api.reason import Reason, format_names

@@ -1,7 +1,5 @@
 """Taints: ``NoSchedule`` and ``NoExecute`` exclude a node, ``PreferNoSchedule`` lowers its score."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

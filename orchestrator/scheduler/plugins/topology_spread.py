@@ -3,8 +3,6 @@
 A session keeps the number of matching pods by domain during a run: placing a pod changes one domain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Nodes where the pod's bound volumes can be used, and where free or new volumes can serve its unbound claims."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Whether a node has the CSI drivers of a pod's volumes, and how many volumes they can attach (``CSINode``)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 

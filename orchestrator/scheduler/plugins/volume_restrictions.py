@@ -1,8 +1,6 @@
 """Disks that two pods on a node cannot share, and ReadWriteOncePod claims, which only one pod of the cluster can
 use."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

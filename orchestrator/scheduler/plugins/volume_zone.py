@@ -1,7 +1,5 @@
 """The zone and region labels of a bound volume must match those of the node, if the node has any."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

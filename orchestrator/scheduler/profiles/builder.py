@@ -1,7 +1,5 @@
 """Builds profiles from a configuration: plugin names and arguments become plugin objects."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 

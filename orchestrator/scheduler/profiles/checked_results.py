@@ -1,7 +1,5 @@
 """Converts the results of users' plugins to the types that the scheduler computes with, or raises ``TypeError``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Scheduler plugins of installed distributions: found by entry point, imported when the profiles are built."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Hashable, Mapping

@@ -1,7 +1,5 @@
 """The arguments of the built-in plugins in a ``KubeSchedulerConfiguration``, with Kubernetes' validation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Any

@@ -4,8 +4,6 @@ A plugin is one class here: a filter includes what upstream does in PreFilter, R
 PreScore. A configuration may name those points; their names are checked, but they turn no plugin on or off.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """Pods that have a node and wait for their volumes to be bound."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Disks in a pod's spec that not every two pods on a node can share (``VolumeRestrictions``)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -1,8 +1,6 @@
 """The fields of claims, volumes, storage classes and CSI nodes that placement reads. Updates that leave them equal are
 ignored."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

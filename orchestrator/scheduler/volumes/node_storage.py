@@ -1,7 +1,5 @@
 """Finds the free volumes, or the reported capacities, that one node can reach."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Iterator
 from heapq import merge

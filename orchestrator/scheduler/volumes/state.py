@@ -3,8 +3,6 @@
 Pure state, like the arrays of ``snapshot``. The plugins (``plugins/volume_*.py``) read it, the engine changes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import cached_property

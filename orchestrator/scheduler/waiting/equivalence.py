@@ -1,7 +1,5 @@
 """Which unschedulable pods wait for the same thing, so that the failure of one pod stands for all of them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 
 from orchestrator.scheduler.decision import Diagnosis

@@ -3,8 +3,6 @@
 Pods subscribe to topics. If an event can help a pod, the event has at least one of the pod's topics.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Iterator, Set
 
 from orchestrator.scheduler.constraints.label_index import list_pod_anchors, list_selector_anchors

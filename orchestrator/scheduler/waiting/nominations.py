@@ -4,8 +4,6 @@ A nominated pod counts on its node while any other pod of the same or a lower pr
 snapshot afterwards, so that the next pod pays only for the difference.
 """
 
-from __future__ import annotations
-
 from orchestrator.scheduler.constraints.label_index import AnchorIndex
 from orchestrator.scheduler.queue import QueuedPod
 from orchestrator.scheduler.snapshot import Placed, Snapshot

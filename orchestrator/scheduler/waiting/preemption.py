@@ -5,8 +5,6 @@ important ones first. The best node has the fewest violated PodDisruptionBudgets
 its victims, the lowest sum of priorities, the fewest victims, and the latest start of the most important victim.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

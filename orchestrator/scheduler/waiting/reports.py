@@ -1,7 +1,5 @@
 """Reports unschedulable pods and preempts their victims. A pod whose writes have failed gets another attempt."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import islice

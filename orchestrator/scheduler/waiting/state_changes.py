@@ -1,7 +1,5 @@
 """Derives events from the changes that the snapshot has recorded, whether a watch or a decision has caused them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.scheduler.hints import ChangeKind, ClusterEvent

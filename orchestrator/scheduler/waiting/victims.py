@@ -1,7 +1,5 @@
 """The victims of a preemption on one node, and the PodDisruptionBudgets that their eviction would violate."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

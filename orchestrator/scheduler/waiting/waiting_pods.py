@@ -1,7 +1,5 @@
 """Tells which of the pods that wait for volumes or devices must be checked again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.scheduler.constraints.label_index import AnchorIndex

@@ -3,8 +3,6 @@
 Sorting puts equal specs next to each other, which saves a seventh of the space. A change takes some 130 bytes.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 

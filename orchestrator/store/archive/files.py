@@ -4,8 +4,6 @@ Each segment begins with the whole state, so any number of old ones can be remov
 thread, one at a time.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 It also answers the store's ``Get``, ``Range``, ``GetKeyChanges`` and ``GetChangesUntil``, for every recorded revision.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from actors import Ask

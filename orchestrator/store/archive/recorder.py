@@ -5,8 +5,6 @@ continues where it ended, since the store's own log has the changes of the last 
 the meantime is missing: then a new segment begins, and reads in between are refused.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 import threading

@@ -1,7 +1,5 @@
 """The retention limits of the recorded history."""
 
-from __future__ import annotations
-
 import msgspec
 
 MIN_BYTES = 64 << 20

@@ -5,8 +5,6 @@ Keys are hashed there; if two have the same hash, one block more is read. A file
 was not completed.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

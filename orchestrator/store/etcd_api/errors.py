@@ -1,7 +1,5 @@
 """etcd's error messages, with their gRPC codes and the HTTP statuses of its gateway."""
 
-from __future__ import annotations
-
 from actors import AskTimeout, Down, MailboxFull, Refused
 
 INVALID_ARGUMENT, NOT_FOUND, RESOURCE_EXHAUSTED, FAILED_PRECONDITION = 3, 5, 8, 9

@@ -4,8 +4,6 @@ Puts that arrive on any connection while a batch is pending form the next one. E
 own revision and its own error.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

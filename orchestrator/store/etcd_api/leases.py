@@ -1,7 +1,5 @@
 """etcd's lease requests, on the leases of the store."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 
 from actors import Ref, Refused

@@ -1,7 +1,5 @@
 """Requests of etcd's tools that do not concern keys: status, members, alarms, snapshots."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from base64 import b64encode

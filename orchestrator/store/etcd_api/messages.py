@@ -3,8 +3,6 @@
 Field names are those of etcd's protocol (``rpc.proto``). Their lowerCamelCase spelling is accepted too.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

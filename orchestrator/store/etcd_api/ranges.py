@@ -1,7 +1,5 @@
 """Converts etcd's key ranges (bytes, with an exclusive end) to those of the store (text, with a prefix)."""
 
-from __future__ import annotations
-
 import sys
 
 import msgspec

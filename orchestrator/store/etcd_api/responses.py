@@ -1,7 +1,5 @@
 """etcd's responses in the JSON of its gateway: numbers as text, bytes in base64, zero and empty fields omitted."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Iterable
 from hashlib import blake2b

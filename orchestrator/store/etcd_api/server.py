@@ -4,8 +4,6 @@ Guarantees: requests of one connection are answered in order; an invalid request
 Limit: ``MAX_CONNECTIONS``, each with one request in progress and a few that wait (``http.http1_server``).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -5,8 +5,6 @@ store, followed by the reads at its revision. Any other is evaluated here at the
 if that is still the current one. Otherwise it is evaluated again.
 """
 
-from __future__ import annotations
-
 from actors import Ref
 from orchestrator.store.etcd_api.errors import (
     BUSY,

@@ -5,8 +5,6 @@ read what was written gets no credit. So its events wait in the store, which lim
 What was already written counts against a budget of all connections (``http.http1_server.MAX_UNSENT_BYTES``).
 """
 
-from __future__ import annotations
-
 import itertools
 
 import orjson

@@ -4,8 +4,6 @@ The API server's batches are independent: each change has its own key and expect
 together. Those that had no effect, and all other batches, become longer transactions whose responses explain a refusal.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator
 from typing import Any

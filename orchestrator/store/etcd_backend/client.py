@@ -4,8 +4,6 @@ The watch has a connection of its own, so that its backlog delays no call. Only 
 a write waits for its event anyway, and one read from the socket often brings both the response and the event.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing

@@ -3,8 +3,6 @@
 Since etcd 3.4.42, 3.5.28 and 3.6.9, only users with the role ``root`` may compact.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from orchestrator.health import BackgroundWork

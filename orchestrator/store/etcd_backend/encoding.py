@@ -1,7 +1,5 @@
 """The encoding of values in etcd: parts, fields and cause as MessagePack, under a prefix of their own."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

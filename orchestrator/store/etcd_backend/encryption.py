@@ -4,8 +4,6 @@ A record in etcd names the key with which all daemons encrypt. A write of a Secr
 unchanged, so a daemon whose mirror lags cannot use a replaced key. A Secret's name is authenticated with its value.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Leases in etcd: those of the store's clients, and the lease of the stored replies to requests that may be retried."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable

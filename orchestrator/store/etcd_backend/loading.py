@@ -1,7 +1,5 @@
 """Fills the mirror when the store starts, however large the state and however slow the link."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from contextlib import aclosing, suppress

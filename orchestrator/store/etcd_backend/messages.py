@@ -1,7 +1,5 @@
 """The methods of etcd that Podium calls, with the fields that it uses of ``rpc.proto`` and ``kv.proto``. Pure."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import msgspec

@@ -1,7 +1,5 @@
 """A state machine that follows etcd change by change, and the callers that wait until it reaches a revision."""
 
-from __future__ import annotations
-
 import asyncio
 import heapq
 import itertools

@@ -4,8 +4,6 @@ Every member of the built-in store contributes its log, because a member that ha
 A log that ends later replaces the copy. Each write has the condition that nobody else has changed the move's record.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """Detects that etcd was put back to an earlier state, after which the mirror has changes that etcd never had."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import msgspec

@@ -1,7 +1,5 @@
 """The settings for an etcd besides its addresses: TLS, authentication and compaction."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -6,8 +6,6 @@ whose connection is lost is refused with code "unknown"; with a ``request_id`` i
 put back to an earlier state, the actor ends its watches with ``Refusal.FUTURE`` and crashes, to fill a new mirror.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing

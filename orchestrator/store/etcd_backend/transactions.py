@@ -4,8 +4,6 @@ A compare of a value is evaluated here with the value that the mirror knows, on 
 one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

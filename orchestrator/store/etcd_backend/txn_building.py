@@ -5,8 +5,6 @@ that keeps parts or fields of the previous value is completed from the known val
 current one. If it is not, etcd's response contains the current one, and the transaction is built again.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, REQUESTS_PREFIX, encode_value, to_store_value

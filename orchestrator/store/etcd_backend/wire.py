@@ -4,8 +4,6 @@ A new etcd counts from 1, but the clients of a cluster that has moved there know
 store. So every revision in a dict is higher than etcd's own by ``offset``.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 Message = dict[str, Any]

@@ -6,8 +6,6 @@ of the previous append. So data that is damaged, lost, exchanged or from another
 precedes it. The index of an entry follows from its position.
 """
 
-from __future__ import annotations
-
 from struct import Struct
 from zlib import crc32
 

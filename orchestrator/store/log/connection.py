@@ -5,8 +5,6 @@ therefore faster if it blocks on the disk itself (``InlineWriteConnection``). A 
 loop should use the thread.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, Protocol

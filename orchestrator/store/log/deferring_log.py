@@ -7,8 +7,6 @@ revisions of these entries. The store therefore skips ``MAX_DEFERRED_CHANGES`` r
 ``close`` marks a complete log by a commit index that equals the last index. No entry is deferred after such an append.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable
 from contextlib import suppress

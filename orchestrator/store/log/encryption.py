@@ -6,8 +6,6 @@ position in the log is authenticated too, so that no two can be exchanged. Encry
 encrypted with an older key can still be read. It triggers a snapshot, which encrypts it with the current key.
 """
 
-from __future__ import annotations
-
 import os
 from base64 import b64decode, b64encode
 from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator

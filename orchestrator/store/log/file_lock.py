@@ -1,7 +1,5 @@
 """The lock that prevents two processes from using one log. However the process ends, the lock is released."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

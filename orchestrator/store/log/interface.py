@@ -3,8 +3,6 @@
 After ``close`` the same object can be opened again, so that a supervisor can restart the store.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterable
 from typing import Protocol
 

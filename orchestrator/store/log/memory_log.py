@@ -1,7 +1,5 @@
 """A log in memory. It survives restarts of the store's actor, but not of the process."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterable
 
 from orchestrator.store.log.interface import LogStatistics, RecoveredLog

@@ -5,8 +5,6 @@ what is intact to a new file: the snapshot, and the entries before the first one
 entries are lost, although they were acknowledged. The damaged files are kept beside the new one.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sqlite3

@@ -1,7 +1,5 @@
 """The SQLite file of a log: application id, format, tables, and the settings that make writes durable."""
 
-from __future__ import annotations
-
 import sqlite3
 
 from orchestrator.store.errors import ForeignLog, LogCorrupt, LogFailed, UnknownFormat

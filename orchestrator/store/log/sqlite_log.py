@@ -7,8 +7,6 @@ open. The WAL is checkpointed by ``checkpoint``, never by an append. The file ne
 Beside the file are its lock (``.lock``) and the number of the last acknowledged row (``.mark``, see ``watermark``).
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections import deque

@@ -6,8 +6,6 @@ crc`` (8 8 4 4) and its payload. So a row from another copy of the log went unno
 ``-wal`` were from different days.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from struct import Struct, pack
 from typing import Any

@@ -8,8 +8,6 @@ The checksum is described in SQLite's file format ("Checksum Algorithm"): for ea
 ``s1 += x1 + s0`` modulo 2**32. It is linear, so the checksums of all frames are one product with a constant matrix.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import suppress

@@ -4,8 +4,6 @@ It is written after an append is durable, but not synced. So it survives the dea
 after a power cut. It is never ahead of the log.
 """
 
-from __future__ import annotations
-
 import mmap
 import os
 from struct import Struct

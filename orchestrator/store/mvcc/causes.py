@@ -1,7 +1,5 @@
 """The chain of causes behind a revision, read from the history. Pure."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.store.mvcc.machine import StateMachine

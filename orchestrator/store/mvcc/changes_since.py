@@ -1,7 +1,5 @@
 """The committed changes after a revision, for a reader that fetches them from time to time instead of watching."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.store.mvcc.machine import StateMachine

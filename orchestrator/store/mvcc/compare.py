@@ -1,7 +1,5 @@
 """The conditions of a transaction."""
 
-from __future__ import annotations
-
 from orchestrator.store.protocol import Compare, CompareRelation, CompareTarget, Value
 
 

@@ -5,8 +5,6 @@ reads the consecutive directories with that prefix. The cost of a page depends o
 directory to count the remaining ones.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator
 from heapq import merge

@@ -3,8 +3,6 @@
 A stored field is in ``Value.fields``. A derived field (``protocol.name_derived_field``) is read from the value's parts.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 

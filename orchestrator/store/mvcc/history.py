@@ -4,8 +4,6 @@ The newest records are kept as they are, older ones are compressed (``packed``).
 values at the compacted revision stay readable.
 """
 
-from __future__ import annotations
-
 from array import array
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Mapping, Sequence

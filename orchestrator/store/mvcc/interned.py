@@ -1,7 +1,5 @@
 """Stores equal parts once: a thousand replicas share one spec in memory, although each arrived in its own frame."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.interned import MIN_BYTES, lookup_cached_part
 from orchestrator.store.protocol import Change
 

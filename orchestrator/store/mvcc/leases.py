@@ -1,7 +1,5 @@
 """Leases and their keys, as the log determines them. When a lease expires is up to the leader (``deadlines``)."""
 
-from __future__ import annotations
-
 import msgspec
 
 

@@ -5,8 +5,6 @@ counts the revisions itself: a ``WriteCommand`` uses one for each change that su
 ``RevokeLeaseCommand`` one in total.
 """
 
-from __future__ import annotations
-
 from typing import assert_never
 
 import msgspec

@@ -5,8 +5,6 @@ current value (``history``). So every value is stored once. The compression reli
 block (the pods of one Deployment, the leases of all nodes).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

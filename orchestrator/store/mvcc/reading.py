@@ -1,7 +1,5 @@
 """Reads of the state machine: at the current revision, or at an older one that is still kept."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator
 from functools import partial

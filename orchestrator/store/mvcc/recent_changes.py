@@ -1,7 +1,5 @@
 """The last changes of one key or of all, from the history that the store keeps itself. Pure."""
 
-from __future__ import annotations
-
 from itertools import islice, takewhile
 
 from orchestrator.store.mvcc.history import ChangeRecord

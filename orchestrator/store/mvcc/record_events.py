@@ -1,7 +1,5 @@
 """Converts a committed record to the event that each watcher's filter requires. Equal events are shared."""
 
-from __future__ import annotations
-
 from orchestrator.store.mvcc.fields import fields_match
 from orchestrator.store.mvcc.history import ChangeRecord, with_mod_revision
 from orchestrator.store.protocol import Event

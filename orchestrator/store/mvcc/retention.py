@@ -1,7 +1,5 @@
 """Decides how much history is kept, and removes the rest in small steps, so that no commit waits for a long one."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.store.mvcc.history import History

@@ -5,8 +5,6 @@ leases are computed from these. The state is captured at once (values and record
 is a copy). It is encoded chunk by chunk afterwards, while the store serves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 
 import lz4.block

@@ -6,8 +6,6 @@ a watcher has no credit. Beyond a limit its watch ends as slow; other watchers a
 frame is sent again after a short delay.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from itertools import count

@@ -4,8 +4,6 @@ Watchers with the same filter form one ``WatcherGroup``. Groups are found by key
 field. So with 5,000 kubelets that each watch their own node, an event of a pod costs one lookup.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

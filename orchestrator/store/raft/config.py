@@ -5,8 +5,6 @@ member's log (thesis §4.1). Only one voter changes at a time, so any majority o
 majority of the new ones.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 CONFIG_MARKER = b"\xc1"

@@ -6,8 +6,6 @@ there, and confirms it with ``advance``. Pre-vote and check-quorum are always on
 disrupt the group when it returns, and a leader that no longer reaches a majority steps down.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import assert_never
 

@@ -1,7 +1,5 @@
 """The log entries and the other state that a member must keep on disk."""
 
-from __future__ import annotations
-
 import msgspec
 
 

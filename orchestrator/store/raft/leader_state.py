@@ -1,7 +1,5 @@
 """What only a leader keeps: the progress of other members, and reads that wait until its leadership is confirmed."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 

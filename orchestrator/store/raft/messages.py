@@ -4,8 +4,6 @@ A message changes only by new fields at its end. The default of a new field must
 does not send the field. Older members ignore fields that they do not know.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.store.raft.config import Membership

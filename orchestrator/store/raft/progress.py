@@ -1,7 +1,5 @@
 """How much of the log another member has, as its leader knows it, and how many appends may be in flight to it."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 MAX_IN_FLIGHT = 64

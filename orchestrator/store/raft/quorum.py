@@ -1,7 +1,5 @@
 """Majorities of voters."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 

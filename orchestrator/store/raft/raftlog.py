@@ -1,7 +1,5 @@
 """The log in memory: the entries that are not compacted, and the saved, committed and applied indices."""
 
-from __future__ import annotations
-
 from orchestrator.store.raft.config import Membership, decode_config
 from orchestrator.store.raft.entry import LogEntry, LogPosition
 

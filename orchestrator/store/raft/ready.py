@@ -1,7 +1,5 @@
 """The core's output. The owner writes, then sends, then applies, and confirms with ``Raft.advance``."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition

@@ -5,8 +5,6 @@ member is not waiting for its commit index. To the Raft core, a delayed or dropp
 network, which it tolerates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from actors.clock import Clock

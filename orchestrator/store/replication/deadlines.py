@@ -1,7 +1,5 @@
 """The times at which leases expire, on the leader's clock."""
 
-from __future__ import annotations
-
 from heapq import heappop, heappush
 
 

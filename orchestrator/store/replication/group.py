@@ -1,7 +1,5 @@
 """What a store needs to be a member of a group: the settings, and the transport to the other members."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 import msgspec

@@ -12,8 +12,6 @@ This class owns no task and no socket. The owner calls ``process_due_ticks`` abo
 message, and ``process_ready`` as long as there is work.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from enum import Enum

@@ -1,7 +1,5 @@
 """The members of a group, and the changes that a client can ask the leader for. Each changes one member."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.store.protocol import MemberAdd, MemberPromote, MemberRemove, MemberReply

@@ -5,8 +5,6 @@ Reads that arrive in the same turn of the event loop share one request. A read i
 here. For another member's read, only the index is returned.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.store.raft.core import Role

@@ -1,7 +1,5 @@
 """Changes of the members and of the leader. Waits until they are committed, or known to be lost."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from actors import Refused

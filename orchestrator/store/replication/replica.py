@@ -4,8 +4,6 @@ The consensus core decides what to write, send and apply. This module does it, i
 ``process_ready`` is one group commit: everything proposed since the last one is written with one append and one fsync.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 

@@ -4,8 +4,6 @@ The prediction assumes that all pending changes succeed. If one fails, or the le
 differs from the key's, and the change is refused like any other with an outdated revision.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from operator import attrgetter
 

@@ -3,8 +3,6 @@
 Pure: it takes chunks, replies and ticks, and returns messages.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.store.mvcc.machine import StateMachine

@@ -5,8 +5,6 @@ learns the result of a proposal from its own copy of the log. Messages may be lo
 only added at the end of a struct, so that members of different versions understand each other.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.store.raft.messages import PeerMessage as RaftWire

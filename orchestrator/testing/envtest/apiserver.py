@@ -3,8 +3,6 @@
 By default only those controllers run that are part of kube-apiserver: they establish definitions and register APIs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import ssl

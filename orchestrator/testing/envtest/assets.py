@@ -1,7 +1,5 @@
 """The directory for ``KUBEBUILDER_ASSETS``: scripts named as the programs that envtest starts."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """The settings of ``podium test`` for every API server that envtest starts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

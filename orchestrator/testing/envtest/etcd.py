@@ -1,7 +1,5 @@
 """The process behind one ``etcd`` of envtest. It keeps the state in memory and runs the API server on it."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

@@ -1,7 +1,5 @@
 """Reads the flags that envtest and its users give to kube-apiserver. Pure, but for the files that flags name."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -4,8 +4,6 @@ It imports the servers for the first one, so a test that does not use envtest co
 process.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import select

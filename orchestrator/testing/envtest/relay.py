@@ -6,8 +6,6 @@ answers the health checks, which are all that envtest asks of one.
 ``python -I -S`` runs this file, which therefore imports only the standard library.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import signal

@@ -1,7 +1,5 @@
 """The request of a relay, the stub process that envtest starts: the server's arguments, port and output streams."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

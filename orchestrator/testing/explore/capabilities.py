@@ -1,7 +1,5 @@
 """What ``helm install`` would find in the cluster, and offer to a chart as ``.Capabilities.APIVersions``. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.api.schema import load_schema

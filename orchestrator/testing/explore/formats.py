@@ -1,7 +1,5 @@
 """A report as JSON and as JUnit XML."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from xml.etree import ElementTree

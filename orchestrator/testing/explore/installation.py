@@ -1,7 +1,5 @@
 """The objects of the setup, and what installing them in a new cluster takes for granted. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Finds the fields of the samples that their CustomResourceDefinitions do not require. Pure."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any

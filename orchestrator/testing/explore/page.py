@@ -1,7 +1,5 @@
 """Writes the files of a report, among them one self-contained HTML page."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from difflib import SequenceMatcher
 from html import escape

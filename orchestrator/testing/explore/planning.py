@@ -1,7 +1,5 @@
 """Derives the plans from the good runs, and orders them so that a search under a budget covers most. Pure."""
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Iterator, Sequence

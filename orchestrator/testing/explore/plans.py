@@ -1,7 +1,5 @@
 """What a run is told to do: a plan has one fault, which occurs in one step."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object

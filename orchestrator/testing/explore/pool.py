@@ -1,7 +1,5 @@
 """The search's side of the ``worker`` processes."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from contextlib import suppress

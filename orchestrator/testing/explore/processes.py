@@ -1,7 +1,5 @@
 """The processes of a run: their network namespace, their start and end, and whether they are at work. Linux only."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re

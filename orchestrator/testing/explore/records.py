@@ -1,7 +1,5 @@
 """What a run reports. Steps count from 1; step 0 is the start of the operator."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from enum import IntEnum, StrEnum, auto
 

@@ -1,7 +1,5 @@
 """The result of a search, and its text for the console."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field

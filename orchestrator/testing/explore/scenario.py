@@ -1,7 +1,5 @@
 """What to explore: the operator's command, the setup and the steps."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from collections.abc import Sequence

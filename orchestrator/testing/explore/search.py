@@ -1,7 +1,5 @@
 """The search: makes the good runs, derives the plans, and runs them on a pool of workers."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

@@ -1,7 +1,5 @@
 """Reads the source of a ``--setup`` or ``--step``: manifests, a kustomization, a Helm chart or a shell command."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

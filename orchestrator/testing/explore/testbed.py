@@ -1,7 +1,5 @@
 """The surroundings of the operator in one run: the cluster, the credentials, and the start of steps and processes."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import json

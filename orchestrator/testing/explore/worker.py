@@ -4,8 +4,6 @@ It reads lines of JSON: the scenario, then a request for each run. It answers th
 own network, and a request with the result. When its input closes, even because the search was killed, it ends.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os

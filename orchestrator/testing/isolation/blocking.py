@@ -1,7 +1,5 @@
 """Blocks the default lookup of clients for code that has a cluster, but has not asked for its kubeconfig."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 from tempfile import TemporaryDirectory

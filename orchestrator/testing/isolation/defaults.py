@@ -1,7 +1,5 @@
 """Points the default lookup of each client library in this process at the cluster of a test."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import os

@@ -1,7 +1,5 @@
 """The environment in which the default lookup of a client finds only one cluster."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Finds the clients that a value holds, and the addresses of their servers."""
 
-from __future__ import annotations
-
 import gc
 import os
 from collections.abc import Callable, Container, Iterator

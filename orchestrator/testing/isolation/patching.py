@@ -3,8 +3,6 @@
 Subprocesses load this file by its path, so it uses only the standard library of Python 3.8.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import warnings

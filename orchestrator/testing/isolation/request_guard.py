@@ -3,8 +3,6 @@
 The check is part of each request, so a test may still replace such a client, or import a module that it never uses.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack

@@ -4,8 +4,6 @@ The cluster of a synchronous test blocks in async fixtures too, unless a fixture
 cluster of an async test blocks in synchronous fixtures, unless a fixture evidently passes its coroutines on.
 """
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Hooks around the fixtures of async tests with clusters."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Generator, Iterator
 from functools import partial

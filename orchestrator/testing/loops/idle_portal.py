@@ -1,7 +1,5 @@
 """The way into the event loop of an async test, which is idle whenever pytest runs synchronous code."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable, Coroutine, Iterator

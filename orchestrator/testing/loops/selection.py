@@ -1,7 +1,5 @@
 """Finds the event loop on which pytest-asyncio or anyio will run an async test, or creates a loop for the test."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Callable

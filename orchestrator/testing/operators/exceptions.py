@@ -1,7 +1,5 @@
 """Enters the exceptions of kopf's handlers into the cluster's record. kopf only logs them, and tries again."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Coroutine, Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Finds the modules that a program imports, including those that the process has imported before."""
 
-from __future__ import annotations
-
 import ast
 import builtins
 import importlib

@@ -4,8 +4,6 @@ The operator's modules that a test imports are forgotten when the test ends. Mod
 because tests refer to them: their handlers are copied from kopf's registry, and their clients are checked.
 """
 
-from __future__ import annotations
-
 import importlib
 import importlib.util
 import sys

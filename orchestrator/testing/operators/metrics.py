@@ -1,7 +1,5 @@
 """Lets an operator that uses prometheus_client start again in the same process."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import ExitStack, suppress
 from typing import Any

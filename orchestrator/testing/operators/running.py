@@ -1,7 +1,5 @@
 """Runs the handlers of a kopf operator beside a cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

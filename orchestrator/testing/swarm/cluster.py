@@ -1,7 +1,5 @@
 """The cluster of a scenario: one control plane, or three that share a log. Machines can fail and return."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 

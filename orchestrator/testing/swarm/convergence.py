@@ -1,7 +1,5 @@
 """Checks the final state: some time after the last fault the cluster has exactly what the user asked for."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from actors import Node

@@ -1,7 +1,5 @@
 """Checks while the cluster runs that nothing exists twice: a StatefulSet's pod on two nodes, or an elected leader."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from orchestrator.kubelet.runtime.runtime import RunState

@@ -1,7 +1,5 @@
 """Runs many seeds in order, for the test suite and ``podium simulate``."""
 
-from __future__ import annotations
-
 import gc
 import logging
 import time

@@ -1,7 +1,5 @@
 """Checks that no acknowledged write is lost."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 import msgspec

@@ -1,7 +1,5 @@
 """All revisions of a run, read from the entries of the Raft log. The observers read nothing else."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 

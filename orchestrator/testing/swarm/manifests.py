@@ -1,7 +1,5 @@
 """The manifests of a scenario's workloads. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Invariants that are checked on the log alone. Each observer yields a message for each violation. Pure."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Executes a scenario on a cluster: each step at its time, and each of the user's actions until it is acknowledged."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 

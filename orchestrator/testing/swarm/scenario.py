@@ -1,7 +1,5 @@
 """Draws a scenario from a seed: a cluster, its workloads, the user's actions and the faults. Pure."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterator
 

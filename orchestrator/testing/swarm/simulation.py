@@ -1,7 +1,5 @@
 """Simulates one seed: draws the scenario, runs it, ends all faults, and collects violations of invariants."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import defaultdict
 

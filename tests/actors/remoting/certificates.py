@@ -1,7 +1,5 @@
 """Certificates for tests: an authority and the nodes it certifies."""
 
-from __future__ import annotations
-
 import datetime
 from pathlib import Path
 

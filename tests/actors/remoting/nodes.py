@@ -1,7 +1,5 @@
 """Two nodes on an in-memory network, and actors for them."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any

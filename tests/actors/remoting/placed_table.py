@@ -1,7 +1,5 @@
 """An actor to place on another node, and two nodes on which to place it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A node in a separate process that counts the messages it gets: ``python -m tests.actors.remoting.sink NAME PORT``."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from pathlib import Path

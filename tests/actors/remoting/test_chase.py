@@ -1,7 +1,5 @@
 """The ask that closes a cycle over several nodes fails immediately."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager

@@ -1,7 +1,5 @@
 """Broken and rejected connections."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The actors of a ``Keyed``, a ``Pool`` and ``Jobs`` in worker processes."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

@@ -1,7 +1,5 @@
 """Two processes under load while one of them is stopped, killed, disconnected or restarted."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import signal

@@ -1,7 +1,5 @@
 """Credit: a slow peer or actor delays only those who send to it, and memory stays bounded."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

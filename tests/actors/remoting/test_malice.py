@@ -1,7 +1,5 @@
 """Malicious peers on real sockets are disconnected, logged once, and cannot exhaust memory."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

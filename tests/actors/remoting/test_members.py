@@ -1,7 +1,5 @@
 """Names, groups, routers, streams and topics with actors on another node."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Nodes over real sockets: TCP, Unix and TLS."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

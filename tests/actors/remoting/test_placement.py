@@ -1,7 +1,5 @@
 """Actors placed on another node have the mailbox that they were given, across their restarts."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Worker processes: nodes that this process starts, supervises and ends."""
 
-from __future__ import annotations
-
 import asyncio
 import importlib
 import os

@@ -1,7 +1,5 @@
 """Refs to actors on other nodes behave like local ones."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

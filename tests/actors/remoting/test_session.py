@@ -1,7 +1,5 @@
 """The protocol state machine, including invalid and malicious input."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Watches across nodes."""
 
-from __future__ import annotations
-
 import asyncio
 
 from actors import Down, System

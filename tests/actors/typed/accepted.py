@@ -1,7 +1,5 @@
 """Correct uses of the API, which type checkers must accept."""
 
-from __future__ import annotations
-
 from typing import Any, assert_type
 
 from actors import (

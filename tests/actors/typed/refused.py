@@ -3,8 +3,6 @@
 This file is never run.
 """
 
-from __future__ import annotations
-
 from actors import Actor, Ask, Context, Keyed, Ref, System, child, submit
 from tests.actors.typed.accepted import Add, Counter, Meter, Names, Other, Sums, Total, Words
 

@@ -1,7 +1,5 @@
 """The expressions of admission webhooks and policies."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

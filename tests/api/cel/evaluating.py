@@ -1,7 +1,5 @@
 """Evaluates expressions for the tests."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.cel.checker import Environment

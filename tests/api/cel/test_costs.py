@@ -1,7 +1,5 @@
 """The costs of expressions. The expected numbers and their units are those of kube-apiserver 1.37."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.cel.program import TOO_EXPENSIVE

@@ -1,7 +1,5 @@
 """Error messages for expressions that do not compile or cannot be evaluated."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.cel.errors import CelError

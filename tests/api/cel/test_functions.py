@@ -1,7 +1,5 @@
 """The functions of Kubernetes' libraries."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Random expressions give the expected result, and invalid ones cause no unexpected error."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Custom resources as expressions see them."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.api.cel.evaluating import compile_expression, evaluate_expression

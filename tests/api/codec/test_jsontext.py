@@ -1,7 +1,5 @@
 """Parsing of JSON bodies, with duplicate keys."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

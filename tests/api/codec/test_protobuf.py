@@ -1,7 +1,5 @@
 """Protobuf bodies: recorded ones of kubectl, and invalid ones."""
 
-from __future__ import annotations
-
 import copy
 import random
 from typing import Any

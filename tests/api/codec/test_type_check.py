@@ -1,7 +1,5 @@
 """Decoding: the errors that Go's decoder reports, and the object that it keeps."""
 
-from __future__ import annotations
-
 import calendar
 import copy
 from itertools import product

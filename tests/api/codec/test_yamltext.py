@@ -1,7 +1,5 @@
 """Parsing of YAML as in Kubernetes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A CustomResourceDefinition that uses most features."""
 
-from __future__ import annotations
-
 from typing import Any
 
 SPEC: dict[str, Any] = {

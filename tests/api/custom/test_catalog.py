@@ -1,7 +1,5 @@
 """CustomResourceDefinitions as kinds: what is served, their rules and their table columns."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import build_served_resources
 from orchestrator.api.schema import load_schema

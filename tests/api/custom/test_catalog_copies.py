@@ -1,7 +1,5 @@
 """Copies of a catalog get what changed, and schemas are compiled when they are used."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.compiled import pack_definition
 from orchestrator.api.schema import load_schema

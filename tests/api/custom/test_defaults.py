@@ -1,7 +1,5 @@
 """Nulls and defaults in custom objects, as a structural schema decides."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

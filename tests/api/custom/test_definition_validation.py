@@ -1,7 +1,5 @@
 """What a CustomResourceDefinition declares besides its schemas is validated as Kubernetes does."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

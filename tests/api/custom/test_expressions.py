@@ -1,7 +1,5 @@
 """Validation rules in CEL."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

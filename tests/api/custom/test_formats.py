@@ -1,7 +1,5 @@
 """Formats accept and refuse what kube-apiserver 1.37 does, odd as some of it is."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.custom.formats import get_format_check, is_known_format

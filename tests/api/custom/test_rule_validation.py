@@ -1,7 +1,5 @@
 """Rules that a CustomResourceDefinition may not have. The numbers are those of kube-apiserver 1.37."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

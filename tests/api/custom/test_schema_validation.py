@@ -1,7 +1,5 @@
 """Schemas that are invalid in a CustomResourceDefinition."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.custom.schema_warnings import warn_ineffective_settings

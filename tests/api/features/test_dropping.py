@@ -1,7 +1,5 @@
 """The fields of disabled feature gates are dropped, unless the stored object uses them."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 
 import pytest

@@ -1,7 +1,5 @@
 """No gate that is on by default is silently without effect."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.features.gaps import (

@@ -1,7 +1,5 @@
 """The flags that select a version, feature gates and APIs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Validation of admission policies and their bindings."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

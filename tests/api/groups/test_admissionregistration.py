@@ -1,7 +1,5 @@
 """Validation of webhook configurations."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

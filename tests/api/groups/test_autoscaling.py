@@ -1,7 +1,5 @@
 """Defaults of HorizontalPodAutoscaler in ``autoscaling/v1``."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.autoscaling import METRICS
 from tests.api.create_steps import simulate_create
 

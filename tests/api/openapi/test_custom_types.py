@@ -1,7 +1,5 @@
 """Types of custom resources: which fields are pruned, which are kept, and how they are merged."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.codec.type_check import check_and_prune

@@ -1,7 +1,5 @@
 """The OpenAPI documents, as kubectl and client generators read them."""
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from typing import Any

@@ -1,7 +1,5 @@
 """The protobuf form of OpenAPI version 2 has the content of the JSON form, in gnostic's messages."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Templates in the language of Go's ``text/template``. The expected texts are those of Go."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Applies and updates a Deployment as different field managers."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.schema import load_schema

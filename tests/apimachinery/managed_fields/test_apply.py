@@ -1,7 +1,5 @@
 """Server-side apply and the tracking of field managers."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.openapi.custom_types import build_type_from_openapi

@@ -1,7 +1,5 @@
 """Set operations on field sets."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from hypothesis import given

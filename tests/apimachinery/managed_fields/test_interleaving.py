@@ -1,7 +1,5 @@
 """Merged lists have structured-merge-diff's order."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.managed_fields.interleaving import interleave

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.client.protocol import Verb
 from tests.apiserver.harness import body_of, pod, request, start_api_server
 

@@ -1,7 +1,5 @@
 """A manifest that did not change can be applied again, although the server has added fields to the object."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

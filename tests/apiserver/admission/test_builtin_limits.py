@@ -1,7 +1,5 @@
 """What LimitRanger, Priority, ServiceAccount, PodResizeValidator and ResourceQuota refuse in less common requests."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The plugins that resolve the classes that objects name: RuntimeClass, IngressClass, StorageClass."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

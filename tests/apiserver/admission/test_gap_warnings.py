@@ -1,7 +1,5 @@
 """A request that relies on a part of a feature gate that Podium lacks gets a Warning header."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.apiserver.sessions import open_session

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.pod_totals import sum_pod_resources

@@ -1,7 +1,5 @@
 """OwnerReferencesPermissionEnforcement. The other optional plugins are compared with Kubernetes in ``tests/oracle``."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.oracle.cases import JANE, MERGE, Case, typed

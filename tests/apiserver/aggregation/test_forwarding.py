@@ -1,7 +1,5 @@
 """An API group that a server of the test's own serves behind the API server."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import datetime

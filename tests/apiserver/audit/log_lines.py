@@ -1,7 +1,5 @@
 """Writes lines to an audit log."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.apiserver.audit.log import AuditLog

@@ -1,7 +1,5 @@
 """The events of requests by mailbox and by HTTPS."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Events arrive at a service outside, in batches, and no request waits for it."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The keys, tokens and configuration of an external token issuer."""
 
-from __future__ import annotations
-
 import json
 import time
 from pathlib import Path

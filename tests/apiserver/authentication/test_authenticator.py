@@ -1,7 +1,5 @@
 """The identity in a client certificate."""
 
-from __future__ import annotations
-
 import ssl
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Tokens by which new nodes ask for their certificate."""
 
-from __future__ import annotations
-
 import base64
 
 import pytest

@@ -1,7 +1,5 @@
 """Tokens of an OpenID Connect issuer, which runs on a loopback port."""
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """The file of ``--token-auth-file``."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apiserver.authentication.static_tokens import load_static_tokens

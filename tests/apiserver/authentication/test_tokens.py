@@ -1,7 +1,5 @@
 """Service account tokens, and the cache of verified ones."""
 
-from __future__ import annotations
-
 import jwt
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, rsa

@@ -1,7 +1,5 @@
 """Reviews a token."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.client.protocol import Verb

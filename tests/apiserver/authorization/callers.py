@@ -1,7 +1,5 @@
 """Clients that the node authorizer or a webhook authorizes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

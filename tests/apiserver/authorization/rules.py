@@ -1,7 +1,5 @@
 """Builds RBAC rules, and the requests that they apply to."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apiserver.authorization.authorizer import add_field_selector

@@ -1,7 +1,5 @@
 """Webhook authorizers in a chain with others."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

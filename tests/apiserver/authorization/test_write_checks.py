@@ -1,7 +1,5 @@
 """The configured authorizers also decide the checks that depend on the content of a write."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apiserver.authorization import webhook

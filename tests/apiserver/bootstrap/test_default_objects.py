@@ -1,7 +1,5 @@
 """A start brings the default roles and bindings of an earlier release up to date."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from functools import partial

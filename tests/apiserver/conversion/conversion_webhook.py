@@ -4,8 +4,6 @@
 ``spec.replicas``.
 """
 
-from __future__ import annotations
-
 import base64
 import datetime
 import ssl

@@ -1,7 +1,5 @@
 """Many objects share a review, within the limits of the client."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apiserver.conversion.converter import MAX_OBJECTS, MAX_REVIEW_BYTES, split_into_reviews

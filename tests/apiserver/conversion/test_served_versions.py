@@ -1,7 +1,5 @@
 """Objects of a kind with a conversion webhook are seen and written in every served version."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import AsyncIterator

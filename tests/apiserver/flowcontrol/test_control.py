@@ -1,7 +1,5 @@
 """FlowSchemas and PriorityLevelConfigurations limit the requests over HTTPS."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from functools import partial
 

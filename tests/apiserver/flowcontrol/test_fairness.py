@@ -1,7 +1,5 @@
 """Many requests of one user wait, and are then refused, without delaying other users."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Seats and queues of priority levels."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Starts the HTTP server of an API server, and sends requests to it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

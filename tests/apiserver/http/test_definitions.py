@@ -1,7 +1,5 @@
 """What the HTTPS front end does when definitions change: it ends watches, and makes documents anew."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import weakref

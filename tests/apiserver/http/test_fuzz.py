@@ -1,7 +1,5 @@
 """Invalid requests get an error response, but never a 500."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

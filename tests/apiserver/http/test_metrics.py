@@ -1,7 +1,5 @@
 """``/metrics`` has the series of Kubernetes, for the requests, the controllers and the scheduler."""
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A kubelet's port with an API server that authorizes its callers."""
 
-from __future__ import annotations
-
 import datetime
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """The metrics of a kubelet, as Prometheus and metrics-server read them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """The HTTPS port of a kubelet: who may use it, and what it serves."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Objects for the tests of reads."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.apiserver.harness import ApiServerHarness, config_map

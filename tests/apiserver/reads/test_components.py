@@ -1,7 +1,5 @@
 """``componentstatuses``."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.core.components import RULES
 from orchestrator.client.protocol import Options, Request, Response, Target, Verb
 from tests.apiserver.harness import ApiServerHarness, body_of, start_api_server

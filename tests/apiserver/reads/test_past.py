@@ -1,7 +1,5 @@
 """Reads of earlier points in time, over the whole recorded history and with the rights of today."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any

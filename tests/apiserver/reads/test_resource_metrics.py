@@ -1,7 +1,5 @@
 """``metrics.k8s.io`` at the API server."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 

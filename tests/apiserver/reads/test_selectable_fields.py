@@ -1,7 +1,5 @@
 """Field selectors of custom resources read the requested version of an object, in lists and watches."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

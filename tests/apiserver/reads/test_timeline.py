@@ -1,7 +1,5 @@
 """The changes of many objects, from the recorded history and from the store's own."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from pathlib import Path
 

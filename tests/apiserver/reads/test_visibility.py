@@ -1,7 +1,5 @@
 """A user of one namespace sees the history of that namespace, and not of another namespace that had its name."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

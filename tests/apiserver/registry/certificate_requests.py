@@ -1,7 +1,5 @@
 """Builds CertificateSigningRequests and PodCertificateRequests."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

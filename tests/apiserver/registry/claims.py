@@ -1,7 +1,5 @@
 """Allocated ResourceClaims and the status of their devices."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object

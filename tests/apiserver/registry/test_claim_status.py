@@ -1,7 +1,5 @@
 """The parts of a ResourceClaim's status need permissions of their own."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 
 import pytest

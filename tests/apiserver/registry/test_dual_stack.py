@@ -1,7 +1,5 @@
 """Services of an API server with two ranges."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial

@@ -1,7 +1,5 @@
 """Evictions: pods that change meanwhile, and the causes of refusals."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

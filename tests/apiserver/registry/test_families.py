@@ -1,7 +1,5 @@
 """The IP families of Services in clusters with one family and with both."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """PodCertificateRequests and ClusterTrustBundles: whose key it is, and who may decide."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """``pods/resize``: what may change, and what the node and the namespace allow."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

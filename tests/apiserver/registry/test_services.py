@@ -1,7 +1,5 @@
 """What a Service gets that names no ports or addresses of its own."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

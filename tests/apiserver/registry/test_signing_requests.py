@@ -1,7 +1,5 @@
 """What the subresources of a CertificateSigningRequest may change."""
 
-from __future__ import annotations
-
 import base64
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """What a service account token says of the objects that it is bound to."""
 
-from __future__ import annotations
-
 import jwt
 import pytest
 

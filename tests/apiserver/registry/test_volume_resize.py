@@ -1,7 +1,5 @@
 """The subresource ``resize`` changes the size of volumes in memory while the gate is on."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator import Cluster

@@ -1,7 +1,5 @@
 """An API server that proxies requests to a pod's backend."""
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """A SPDY client for the streaming subresources."""
 
-from __future__ import annotations
-
 import asyncio
 import zlib
 from collections.abc import AsyncIterator

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from multidict import CIMultiDict, CIMultiDictProxy
 
 from orchestrator.apiserver.streaming.headers import build_backend_headers, filter_response_headers

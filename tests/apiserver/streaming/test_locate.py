@@ -1,7 +1,5 @@
 """The permissions that a stream to a pod needs."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.oracle.cases import JANE, Case

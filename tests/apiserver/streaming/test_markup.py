@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apiserver.streaming.markup import find_url_spans

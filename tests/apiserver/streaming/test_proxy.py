@@ -1,7 +1,5 @@
 """Requests through the ``proxy`` subresources to a server of the test's own."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import socket

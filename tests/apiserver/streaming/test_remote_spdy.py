@@ -1,7 +1,5 @@
 """exec, attach and port-forward for clients that speak SPDY without a WebSocket."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

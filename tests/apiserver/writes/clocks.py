@@ -1,7 +1,5 @@
 """A clock with which two servers write the same timestamps."""
 
-from __future__ import annotations
-
 from actors.clock import LoopClock
 
 

@@ -1,7 +1,5 @@
 """Objects for the tests of writes, and the requests that write them."""
 
-from __future__ import annotations
-
 from orchestrator.client.protocol import Options, PatchType
 from tests.apiserver.harness import body_of, pod
 

@@ -1,7 +1,5 @@
 """Random writes of every verb, as clients, controllers, the scheduler and kubelets make them."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Any

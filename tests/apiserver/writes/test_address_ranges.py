@@ -1,7 +1,5 @@
 """Two API servers with one store never assign the same address or port, even at the same time."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

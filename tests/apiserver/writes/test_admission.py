@@ -1,7 +1,5 @@
 """Every write passes the same admission: a plugin that refuses, one that changes, one that asks an external service."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

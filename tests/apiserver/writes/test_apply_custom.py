@@ -1,7 +1,5 @@
 """Patches of custom objects: the media type, the shape and the nulls of a configuration."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

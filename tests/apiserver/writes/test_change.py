@@ -1,7 +1,5 @@
 """What the store does for objects whose name or kind this server already uses."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Objects that were stored before the schema of their kind changed."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from typing import Any

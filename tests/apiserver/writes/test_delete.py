@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.client.protocol import Options, Verb
 from tests.apiserver.harness import body_of, config_map, pod, request, start_api_server
 

@@ -1,7 +1,5 @@
 """Unknown and duplicate fields are reported in upstream's words and order."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """Cached values of objects save reads, but no response may depend on an outdated one."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.rules import find_rules

@@ -1,7 +1,5 @@
 """What a patch is answered with, besides the object."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.managed_fields.apply import LAST_APPLIED

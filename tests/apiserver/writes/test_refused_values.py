@@ -1,7 +1,5 @@
 """Values that kube-apiserver 1.37 refuses, with the causes that it names."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.rules import find_rules

@@ -1,7 +1,5 @@
 """What a write keeps of the earlier writes to its object. The expected values are those of kube-apiserver 1.37."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.client.protocol import PatchType

@@ -1,7 +1,5 @@
 """Concurrent updates of one object are committed together."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from typing import Any

@@ -1,7 +1,5 @@
 """Writes with little or nothing in their bodies. The expected values are those of kube-apiserver 1.37."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """A write from a template stores the same bytes as one that takes all stages."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

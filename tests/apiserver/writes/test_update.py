@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.client.protocol import Options, PatchType
 from tests.api.custom.definitions import definition
 from tests.apiserver.harness import body_of, config_map, pod, start_api_server

@@ -1,7 +1,5 @@
 """Rules of a custom kind that take long."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

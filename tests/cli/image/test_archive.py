@@ -1,7 +1,5 @@
 """Archives of images: those of ``docker save`` stay as they are, OCI layouts become such archives."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import tarfile

@@ -1,7 +1,5 @@
 """The live view: what it shows of a cluster, and how it is used by keyboard."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

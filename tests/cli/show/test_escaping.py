@@ -1,7 +1,5 @@
 """Control characters in what the command prints."""
 
-from __future__ import annotations
-
 import io
 import json
 import sys

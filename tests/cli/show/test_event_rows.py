@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.cli.show import event_rows
 from orchestrator.cli.show.event_rows import read_event
 

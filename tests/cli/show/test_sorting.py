@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.cli.show.sorting import build_sort_key
 
 

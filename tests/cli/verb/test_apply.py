@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.api.files.manifests import Manifest
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.verb.apply import describe_outcome, explain_error

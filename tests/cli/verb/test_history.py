@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.cli.verb.history import format_history
 from orchestrator.cli.verb.undelete import build_recreatable_copy
 

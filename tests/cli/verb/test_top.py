@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.cli.verb.top import build_node_rows, build_pod_rows, explain_missing_metrics
 
 POD = {

@@ -1,7 +1,5 @@
 """Ports that stay free until their server listens."""
 
-from __future__ import annotations
-
 import socket
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The addresses of the nodes of one machine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any

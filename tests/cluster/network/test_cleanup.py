@@ -1,7 +1,5 @@
 """Which data directories are those of killed and deleted clusters."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.cluster.network.cleanup import DaemonMarker, find_abandoned_markers

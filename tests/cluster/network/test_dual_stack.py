@@ -1,7 +1,5 @@
 """What real nodes need for a second IP family."""
 
-from __future__ import annotations
-
 from ipaddress import IPv6Network
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The choice of a range for the network container, with a server that responds as an engine does."""
 
-from __future__ import annotations
-
 import json
 import os
 import socketserver

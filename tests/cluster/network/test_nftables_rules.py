@@ -1,7 +1,5 @@
 """What executes rules is created only for a cluster that has some."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.cluster.network.nftables_rules import RULES_DIRECTORY, LazyRulesWriter

@@ -1,7 +1,5 @@
 """A node that somebody deletes has no rights until it joins again."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.errors import StatusError

@@ -1,7 +1,5 @@
 """The ports of the nodes of one machine."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

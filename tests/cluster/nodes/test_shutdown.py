@@ -1,7 +1,5 @@
 """How a daemon learns that its machine shuts down."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

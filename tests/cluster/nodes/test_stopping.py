@@ -1,7 +1,5 @@
 """How the containers of a cluster that ends are removed."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import random

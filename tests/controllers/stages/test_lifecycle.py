@@ -1,7 +1,5 @@
 """Which Stage an object passes next, and when."""
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 from typing import Any

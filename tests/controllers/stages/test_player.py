@@ -1,7 +1,5 @@
 """Stages in a cluster in virtual time."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

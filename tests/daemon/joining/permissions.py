@@ -1,7 +1,5 @@
 """Grants the permissions that a joining node needs."""
 
-from __future__ import annotations
-
 from orchestrator.cli.joining_roles import build_joining_rbac_objects
 from orchestrator.client.kinds import Kind
 from tests.controllers.control_plane import ControlPlaneHarness

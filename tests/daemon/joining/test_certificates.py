@@ -1,7 +1,5 @@
 """How a node gets and renews its certificate, with the permissions of ``podium token create``."""
 
-from __future__ import annotations
-
 import datetime
 from functools import partial
 

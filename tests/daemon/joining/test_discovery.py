@@ -1,7 +1,5 @@
 """How a machine recognizes the cluster that it joins, in front of servers that are not the right one."""
 
-from __future__ import annotations
-
 import datetime
 import json
 import ssl

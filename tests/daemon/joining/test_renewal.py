@@ -1,7 +1,5 @@
 """A node renews its certificate at a real API server: regularly, after it has expired, and during a rotation."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import time

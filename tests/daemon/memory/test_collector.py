@@ -1,7 +1,5 @@
 """Passes of the garbage collector are skipped during a burst that leaves no garbage."""
 
-from __future__ import annotations
-
 import gc
 import weakref
 

@@ -1,7 +1,5 @@
 """The housekeeper detects bursts, and applies the policy when the process is idle."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 

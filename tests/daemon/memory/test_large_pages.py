@@ -1,7 +1,5 @@
 """Small pages that are in use are merged into large ones in place; others stay."""
 
-from __future__ import annotations
-
 import ctypes
 import mmap
 import os

@@ -1,7 +1,5 @@
 """The garbage collector runs less often while a cluster in virtual time runs, and as before afterwards."""
 
-from __future__ import annotations
-
 import gc
 import subprocess
 import sys

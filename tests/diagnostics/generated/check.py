@@ -1,7 +1,5 @@
 """Runs the situation of a seed and judges the answers."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 

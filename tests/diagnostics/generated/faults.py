@@ -1,7 +1,5 @@
 """The faults. Each changes a healthy scenario in one field, and states the words that the answer must have."""
 
-from __future__ import annotations
-
 from tests.diagnostics.generated.scenario import (
     ALL_KINDS,
     CONTROLLED,

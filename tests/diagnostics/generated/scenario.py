@@ -1,7 +1,5 @@
 """A healthy application, drawn from a seed, that a fault can change."""
 
-from __future__ import annotations
-
 import copy
 import random
 from math import inf

@@ -11,8 +11,6 @@ The pod has the name of the effect. Once it runs, the command must cause the eff
   shut-down-node   send logind's signal PrepareForShutdown to a kubelet with a shutdownGracePeriod
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

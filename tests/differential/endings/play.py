@@ -1,7 +1,5 @@
 """Starts a pod, lets something end it, and reads its last status and its Events."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Awaitable, Callable

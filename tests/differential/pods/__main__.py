@@ -4,8 +4,6 @@ The cluster of ``--kubeconfig`` must have one node, which runs on this machine a
 ``tests.e2e.images``. The process runtime needs the setting ``images: {busybox: [busybox]}`` instead.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

@@ -4,8 +4,6 @@ The outcome must not depend on timing. Programs therefore exit at once or when a
 restarts so often that its back-off exceeds the time for which a recording waits.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 from tests.differential.pods.scenario import MISSING_IMAGE, MISSING_PROGRAM, Object, Scenario, Step, read_variable

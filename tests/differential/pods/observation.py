@@ -1,7 +1,5 @@
 """What is compared: a pod's status and Events, and what its programs saw, without the values that always differ."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from itertools import groupby

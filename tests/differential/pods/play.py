@@ -1,7 +1,5 @@
 """Plays scenarios on a node, to record them or to compare the node with a recording."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Awaitable, Callable, Iterable

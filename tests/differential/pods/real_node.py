@@ -1,7 +1,5 @@
 """A one-node cluster on this machine that runs real containers: Kubernetes, or a daemon of Podium."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A pod, the steps that follow its creation, and what a real kubelet made of them."""
 
-from __future__ import annotations
-
 import lzma
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A simulated node whose containers imitate ``program.sh``. Only statuses and Events are compared there."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Records the cases on a new Kubernetes cluster that has one node, with the image busybox:e2e."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

@@ -4,8 +4,6 @@ The API accepts all of them. Refusals that depend on the machine, such as a miss
 those in ``NEEDS_MACHINE``.
 """
 
-from __future__ import annotations
-
 import base64
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Runs the cases on a cluster with one node, and reads what has become of each pod."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Entries whose contents validation never looks at: keys, certificates, pull secrets, data and annotations."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Iterator

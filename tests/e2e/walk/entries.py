@@ -1,7 +1,5 @@
 """What the walk stores, and the requests that store and remove it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from ssl import SSLEOFError

@@ -4,8 +4,6 @@ The samples are only valid: most of their pods could never start, and their netw
 entries get names and ports of their own and companions, and some pods are stored again without their obstacles.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ The root is an empty tmpfs. Only programs and the source tree are mounted into i
 out, and all processes end with the first one.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

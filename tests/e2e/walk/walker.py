@@ -1,7 +1,5 @@
 """Stores the entries in rounds, checks the workload in each round, and collects the exceptions in the daemon's log."""
 
-from __future__ import annotations
-
 import argparse
 import base64
 import re

@@ -1,7 +1,5 @@
 """The workload that must keep working, and the objects to which the entries refer."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import sys

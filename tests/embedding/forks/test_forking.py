@@ -1,7 +1,5 @@
 """A copy of a cluster has its pods on the same nodes, and shows the changes that an experiment causes."""
 
-from __future__ import annotations
-
 from orchestrator import Cluster
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (

@@ -1,7 +1,5 @@
 """The dump of a real cluster as a starting state, and its audit log as a load."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

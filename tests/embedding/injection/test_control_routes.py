@@ -1,7 +1,5 @@
 """Time and faults by JSON requests."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

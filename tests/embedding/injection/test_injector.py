@@ -1,7 +1,5 @@
 """``cluster.faults``, and the same methods on the cluster itself."""
 
-from __future__ import annotations
-
 import inspect
 import random
 from collections import Counter

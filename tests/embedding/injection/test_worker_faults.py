@@ -1,7 +1,5 @@
 """A daemon's faults hit the components in its worker processes."""
 
-from __future__ import annotations
-
 import os
 import signal
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Virtual time on an ordinary event loop stands still between waits, jumps to the next timer, and skips none."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 

@@ -1,7 +1,5 @@
 """Programs with an event loop of their own run on the cluster's virtual clock."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import json

@@ -1,7 +1,5 @@
 """Which requests make a client a waiting one, and how time passes for it."""
 
-from __future__ import annotations
-
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 from orchestrator.embedding.virtual_time.pace import MAX_STEP_SECONDS, TimePacer
 

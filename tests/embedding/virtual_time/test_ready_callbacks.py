@@ -1,7 +1,5 @@
 """Iterations of the event loop without polling: the order is the same, and other tasks are not delayed."""
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 

@@ -1,7 +1,5 @@
 """The security profiles of containers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

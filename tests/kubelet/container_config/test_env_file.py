@@ -1,7 +1,5 @@
 """The files of variables to which ``fileKeyRef`` refers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

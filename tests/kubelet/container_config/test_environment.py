@@ -1,7 +1,5 @@
 """The environment variables of a container, and the downward API."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The hosts file of pods."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.kubelet.container_config.hosts import format_hosts_file

@@ -1,7 +1,5 @@
 """Which containers are killed first when memory runs out. The numbers are those of Kubernetes' own rules."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

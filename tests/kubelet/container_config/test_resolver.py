@@ -1,7 +1,5 @@
 """The DNS configuration of pods."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.kubelet.container_config.resolver import ResolverConfig, parse_resolv_conf, pod_resolver_config

@@ -1,7 +1,5 @@
 """The configuration of sandboxes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

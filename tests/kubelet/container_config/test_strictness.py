@@ -1,7 +1,5 @@
 """The pods that the process runtime confines strictly."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors import LoopClock

@@ -1,7 +1,5 @@
 """A node with a CSI driver."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Volumes of a CSI driver over its real socket: registration, mounts, growth, restarts."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

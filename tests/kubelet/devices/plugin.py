@@ -1,7 +1,5 @@
 """A device plugin with two devices, as its author would write it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Mapping
 from pathlib import Path

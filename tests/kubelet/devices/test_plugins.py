@@ -1,7 +1,5 @@
 """Devices of a plugin: how they are offered, handed out, kept and given back."""
 
-from __future__ import annotations
-
 import asyncio
 import tempfile
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """A node whose free memory and disk space a test controls."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Limits of ephemeral storage, for each container and for the pod with its volumes."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

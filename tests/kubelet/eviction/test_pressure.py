@@ -1,7 +1,5 @@
 """A machine that runs out of memory or disk space: the Node says so, and one pod after the other is evicted."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

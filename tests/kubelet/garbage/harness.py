@@ -1,7 +1,5 @@
 """A garbage collector over a runtime whose images a test controls."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator

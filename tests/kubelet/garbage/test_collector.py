@@ -1,7 +1,5 @@
 """Which images are deleted, and when."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Credentials for registries: pull secrets, and the configuration of the node."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

@@ -1,7 +1,5 @@
 """Which pods may use an image that is present on the node."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

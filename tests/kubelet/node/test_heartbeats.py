@@ -1,7 +1,5 @@
 """One timer per slot triggers the heartbeats of all nodes in it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors import Actor, LoopClock, System

@@ -1,7 +1,5 @@
 """A limited number of kubelets register at the same time."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from actors import Actor, Ref, System

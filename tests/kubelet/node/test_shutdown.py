@@ -1,7 +1,5 @@
 """A node whose machine shuts down, with the real API server and simulated containers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A node that is stopped and started again, with and without its API server and its archive of containers."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import AsyncIterator

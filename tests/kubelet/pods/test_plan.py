@@ -1,7 +1,5 @@
 """The kubelet's plan for a pod, from the pod's spec and the observed state."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """Containers that another program removes from the runtime."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

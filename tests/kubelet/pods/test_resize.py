@@ -1,7 +1,5 @@
 """In-place resize: what the plan does, and what is read from the status after a restart."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

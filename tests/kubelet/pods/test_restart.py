@@ -1,7 +1,5 @@
 """Whether ended containers are restarted, and how often they were."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The patch of a pod's status turns the stored status into the desired one."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """HTTP probes, against a real server."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import socket

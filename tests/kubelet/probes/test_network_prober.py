@@ -1,7 +1,5 @@
 """Many probes at once: none fails because of the others."""
 
-from __future__ import annotations
-
 import asyncio
 
 from orchestrator.kubelet.probes.network_prober import MAX_PROBES, NetworkProber

@@ -1,7 +1,5 @@
 """The times at which probes run, and the effect of their results."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.kubelet.pods.pod import Container

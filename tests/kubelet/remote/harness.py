@@ -1,7 +1,5 @@
 """A kubelet that is called over the network."""
 
-from __future__ import annotations
-
 import datetime
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """The actor that stands in for a kubelet on another machine, in front of a real port."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from functools import partial

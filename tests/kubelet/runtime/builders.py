@@ -1,7 +1,5 @@
 """Builds sandboxes, containers and log frames."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.kubelet.runtime.docker.specification import (

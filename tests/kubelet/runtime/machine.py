@@ -1,7 +1,5 @@
 """A process runtime on the real kernel, with a chosen means of confinement."""
 
-from __future__ import annotations
-
 import os
 from functools import cache
 from pathlib import Path

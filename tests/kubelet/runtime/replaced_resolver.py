@@ -1,7 +1,5 @@
 """Prints a pod's resolv.conf after the machine has replaced its own. Run it in new mount and network namespaces."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Addresses of pods."""
 
-from __future__ import annotations
-
 import ipaddress
 
 import pytest

@@ -1,7 +1,5 @@
 """Network namespaces of pods, on the real kernel. Needs root and capabilities that a container may lack."""
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import os

@@ -1,7 +1,5 @@
 """The cri runtime, with a containerd of the tests' own."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """The CNI configuration that Podium writes, and the socket that it finds."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

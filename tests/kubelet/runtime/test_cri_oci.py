@@ -1,7 +1,5 @@
 """Images that are built from archives of ``docker save``."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

@@ -1,7 +1,5 @@
 """What the cri runtime asks of its engine, and how it reads the end of a session."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which files of an image with several platforms a node unpacks."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

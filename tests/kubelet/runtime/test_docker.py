@@ -1,7 +1,5 @@
 """The docker runtime, with the Docker engine of this machine."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """The engine's address is that of the ``docker`` command."""
 
-from __future__ import annotations
-
 import datetime
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Following a log whose engine stops sending, as Docker 20.10 does now and then when it rotates the file."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from datetime import UTC, datetime

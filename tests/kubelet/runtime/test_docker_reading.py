@@ -1,7 +1,5 @@
 """What the docker runtime makes of the engine's responses."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.kubelet.runtime.docker.parsing import parse_container, parse_stats

@@ -1,7 +1,5 @@
 """Docker engines whose settings or containers a user has changed."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.cluster.nodes.engine_advice import check_cgroup_controllers

@@ -1,7 +1,5 @@
 """An exec returns the exit status and the beginning of the output, or a timeout. Its session is closed."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 

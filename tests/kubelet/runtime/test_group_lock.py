@@ -1,7 +1,5 @@
 """Two kinds of operations that must not run side by side."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """``runAsNonRoot`` for a container that names no user itself."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure

@@ -1,7 +1,5 @@
 """The groups that an image gives its users."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.kubelet.runtime.docker.image_users import ImageAccounts

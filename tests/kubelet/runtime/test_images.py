@@ -1,7 +1,5 @@
 """What a container runs, by the program of its image, its command and its arguments."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.kubelet.runtime.process.images import ImagePrograms, Program

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import asyncio
 
 from orchestrator.kubelet.runtime.docker.inspect_cache import InspectCache

@@ -1,7 +1,5 @@
 """The confinement of the process runtime's pods, on the real kernel."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

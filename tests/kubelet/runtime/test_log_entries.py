@@ -1,7 +1,5 @@
 """Logs as the Docker engine sends them."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.kubelet.runtime.docker.logs.entries import (

@@ -1,7 +1,5 @@
 """The names of images at mirrors."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.kubelet.runtime.docker.mirrors import mirror_names, qualify_image_name

@@ -1,7 +1,5 @@
 """Volumes of the process runtime are at their mountPath."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The hand-assembled executable that keeps a sandbox alive."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 

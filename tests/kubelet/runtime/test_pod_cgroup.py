@@ -1,7 +1,5 @@
 """The control group of a pod, in directories like those of the kernel."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The Docker network of a cluster that other machines can join."""
 
-from __future__ import annotations
-
 import ipaddress
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What privileged containers get where the machine withholds capabilities from the engine."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

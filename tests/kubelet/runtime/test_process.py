@@ -1,7 +1,5 @@
 """The process runtime, with real processes in real time."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

@@ -1,7 +1,5 @@
 """Failed pulls on Docker and containerd, whose errors are only text."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import uuid

@@ -1,7 +1,5 @@
 """The forwarders behind host ports."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

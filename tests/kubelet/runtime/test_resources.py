@@ -1,7 +1,5 @@
 """The limits of Docker containers, with the values that the kubelet of Kubernetes sets."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.kubelet.runtime.docker.resources import resource_settings

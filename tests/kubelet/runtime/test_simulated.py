@@ -1,7 +1,5 @@
 """The simulated runtime passes the conformance suite and follows its configured behaviours."""
 
-from __future__ import annotations
-
 import random
 from math import inf
 

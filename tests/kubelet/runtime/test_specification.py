@@ -1,7 +1,5 @@
 """The requests that create containers in the Docker engine."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.kubelet.runtime.runtime import (

@@ -1,5 +1,3 @@
 """The manifest of a static pod."""
 
-from __future__ import annotations
-
 WEB = "apiVersion: v1\nkind: Pod\nmetadata:\n  name: web\nspec:\n  containers:\n  - {name: app, image: 'web:1'}\n"

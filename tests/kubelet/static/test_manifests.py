@@ -1,7 +1,5 @@
 """Which pods the files of a directory stand for."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

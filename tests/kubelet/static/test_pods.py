@@ -1,7 +1,5 @@
 """Static pods and their mirror pods, with the real API server and simulated containers."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

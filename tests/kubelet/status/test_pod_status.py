@@ -1,7 +1,5 @@
 """The pod status computed from the observed state."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Connections to the ports of pods."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 

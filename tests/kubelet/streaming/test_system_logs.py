@@ -1,7 +1,5 @@
 """A node serves the logs of its machine at ``/logs/``, but only if its settings allow it."""
 
-from __future__ import annotations
-
 import os
 from contextlib import asynccontextmanager
 from functools import partial

@@ -1,7 +1,5 @@
 """The volumes of one node in a temporary directory."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A signer of the certificates in a pod's projected volume."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Users and groups in the security contexts of a pod."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

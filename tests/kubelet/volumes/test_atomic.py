@@ -1,7 +1,5 @@
 """Atomic replacement of all files of a volume."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Certificates that a signer issues for projected volumes."""
 
-from __future__ import annotations
-
 import base64
 
 import pytest

@@ -1,7 +1,5 @@
 """Volumes with the files of an image."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

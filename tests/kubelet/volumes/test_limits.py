@@ -1,7 +1,5 @@
 """The size limits of ``emptyDir`` volumes."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Volumes in memory."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Group and modes of volumes with ``fsGroup``. The expected modes are those of Kubernetes' volume_linux.go."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The volumes that hold Secrets, and their end."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Who may use the volumes of a pod."""
 
-from __future__ import annotations
-
 import os
 from contextlib import nullcontext
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An alias is followed to its address."""
 
-from __future__ import annotations
-
 import asyncio
 
 import dns.rrset

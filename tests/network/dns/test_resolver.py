@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import pytest
 from dns.flags import Flag
 from dns.message import from_wire, make_query

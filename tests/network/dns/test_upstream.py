@@ -1,7 +1,5 @@
 """Forwarding to the machine's name servers."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

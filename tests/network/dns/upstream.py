@@ -1,7 +1,5 @@
 """An upstream DNS server with a fixed response code."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

@@ -1,7 +1,5 @@
 """What the filter CORS answers to pages of other sites."""
 
-from __future__ import annotations
-
 import pytest
 from multidict import CIMultiDict
 

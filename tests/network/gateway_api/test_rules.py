@@ -1,7 +1,5 @@
 """Which listeners, routes and rules serve a request."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Connections that a Gateway passes on, between real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import ssl

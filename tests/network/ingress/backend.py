@@ -1,7 +1,5 @@
 """Runs an HTTP server as the backend of a route."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 

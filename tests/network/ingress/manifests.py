@@ -1,7 +1,5 @@
 """Builds Ingresses with annotations."""
 
-from __future__ import annotations
-
 from orchestrator.api.ingress import NGINX
 
 PASSWORD = {"auth-type": "basic"}

@@ -1,7 +1,5 @@
 """Ingresses with the annotations of other controllers, from the API server through the router to a real backend."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from contextlib import asynccontextmanager

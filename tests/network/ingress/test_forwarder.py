@@ -1,7 +1,5 @@
 """Requests travel through the forwarder to a real server on this machine and back."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import socket

@@ -1,7 +1,5 @@
 """The addresses to which Ingresses and Gateways may connect. No test here opens a connection."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """The rules by which the Ingress API chooses a backend."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Finds the destinations to which DNAT rules send a packet."""
 
-from __future__ import annotations
-
 import re
 from ipaddress import ip_address, ip_network
 

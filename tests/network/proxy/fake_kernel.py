@@ -1,7 +1,5 @@
 """Stand-ins for the kernel's packet filter."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.network.proxy.errors import RulesError

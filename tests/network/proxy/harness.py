@@ -1,7 +1,5 @@
 """A service proxy with an API server and a simulated dataplane."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace

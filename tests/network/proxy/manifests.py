@@ -1,7 +1,5 @@
 """Builds Services and EndpointSlices."""
 
-from __future__ import annotations
-
 from typing import Any
 
 Object = dict[str, Any]

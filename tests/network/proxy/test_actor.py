@@ -1,7 +1,5 @@
 """The proxy actor with the simulated dataplane, in virtual time."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Collection
 from dataclasses import replace

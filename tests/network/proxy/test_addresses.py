@@ -1,7 +1,5 @@
 """Addresses that Services have from additional ranges."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from orchestrator.client.kinds import SERVICES

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import random
 
 from orchestrator.network.proxy.balancer import MAX_CLIENTS, EndpointBalancer

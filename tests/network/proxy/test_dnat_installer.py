@@ -1,7 +1,5 @@
 """The DNAT installer with recorded commands."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

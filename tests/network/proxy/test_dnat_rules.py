@@ -1,7 +1,5 @@
 """The kernel's rules for pods that connect to Service addresses."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

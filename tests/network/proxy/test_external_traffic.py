@@ -1,7 +1,5 @@
 """Where the clients of external addresses go, and whether they are masqueraded. The rules are those of kube-proxy."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Load balancers learn which nodes have endpoints."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import aiohttp

@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.plan import plan_dataplane
 from orchestrator.network.proxy.service_ports import ExternalPolicy, Frontend, ServicePort, build_service_ports

@@ -1,7 +1,5 @@
 """Who may connect to the addresses of a load balancer."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The proxy reports its health and mode at the ports of kube-proxy."""
 
-from __future__ import annotations
-
 import re
 import socket
 from functools import partial

@@ -1,7 +1,5 @@
 """The userspace dataplane with real sockets on the loopback interface."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import cast
 

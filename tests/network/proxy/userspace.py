@@ -1,7 +1,5 @@
 """A userspace dataplane, and echo servers as its backends."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import socket

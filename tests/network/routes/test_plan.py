@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from orchestrator.client.nodes.joining import (
     KUBELET_AUTHORITY_ANNOTATION,
     MACHINE_ADDRESS_ANNOTATION,

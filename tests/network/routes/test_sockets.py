@@ -1,7 +1,5 @@
 """``socket_server`` in a network namespace of its own, with its client and the connection redirector."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """The callers of the comparison, and the roles and bindings that give them their permissions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 With the paths of kube-apiserver and etcd, the real server is recorded instead.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import lzma

@@ -1,7 +1,5 @@
 """A small HTTPS client for a server on this machine. ``http.client`` would double the time of the comparison."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """The rows of the comparison. A row is one request, which each caller sends."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

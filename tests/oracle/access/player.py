@@ -1,7 +1,5 @@
 """Sends a row's request as each caller. An outcome is the status code, with the objects that were read or changed."""
 
-from __future__ import annotations
-
 import json
 from itertools import takewhile
 

@@ -1,7 +1,5 @@
 """The objects that the requests read and write. Each kind has ``SAMPLE`` and ``SECOND``, but not ``NEW``."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import json

@@ -1,7 +1,5 @@
 """The administrator's side: prepares a server, observes what a request changed, and undoes the change."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable

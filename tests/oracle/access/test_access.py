@@ -1,7 +1,5 @@
 """Podium serves no request that kube-apiserver refused. ``make oracle-access`` sends more than this sample."""
 
-from __future__ import annotations
-
 import zlib
 
 import pytest

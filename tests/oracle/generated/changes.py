@@ -1,7 +1,5 @@
 """One change of an object at a random location, and the patches that make it."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator
 from dataclasses import dataclass

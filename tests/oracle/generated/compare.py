@@ -1,7 +1,5 @@
 """The generated requests to a real kube-apiserver and to Podium: what differs, the most frequent difference first."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import gzip

@@ -6,8 +6,6 @@ each tenth of the requests. The memory grows until the caches are full and the h
 only the index of the log grows, until its next snapshot.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """The requests about one object, from its creation to its end. A seed and a count make the same requests everywhere."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Iterator
 from functools import cache

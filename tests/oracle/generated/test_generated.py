@@ -1,7 +1,5 @@
 """Podium answers generated requests as a real kube-apiserver did, and none with an error of its own."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What may stand in a field: plausible values by the field's name and type, and the mistakes that people make."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """A client for one user, and the objects that the tests share."""
 
-from __future__ import annotations
-
 import base64
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Who may request, approve, sign and attest."""
 
-from __future__ import annotations
-
 import base64
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Impersonation and access reviews."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.apiserver.authorization.rules import rule

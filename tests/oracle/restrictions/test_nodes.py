@@ -1,7 +1,5 @@
 """NodeRestriction and the node authorizer."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.apiserver.authorization.rules import rule

@@ -1,7 +1,5 @@
 """The author of an admission policy or binding must be allowed to read its parameters."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.apiserver.authorization.rules import rule

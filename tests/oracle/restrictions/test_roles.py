@@ -1,7 +1,5 @@
 """Rule matching, and the permissions that the author of a role or a binding needs."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.apiserver.authorization.rules import rule

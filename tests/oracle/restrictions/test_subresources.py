@@ -1,7 +1,5 @@
 """A subresource changes only its own part of the object that the path names."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apimachinery.meta import MIRROR

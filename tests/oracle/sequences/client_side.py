@@ -1,7 +1,5 @@
 """The patch that a client-side ``kubectl apply`` sends."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

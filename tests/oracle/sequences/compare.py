@@ -1,7 +1,5 @@
 """Record sequences of writes on a real kube-apiserver, replay them on Podium, and report what differs."""
 
-from __future__ import annotations
-
 import argparse
 import base64
 import contextlib

@@ -1,7 +1,5 @@
 """The objects with which sequences start, and the custom kinds among them."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator
 from dataclasses import replace

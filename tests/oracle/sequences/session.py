@@ -5,8 +5,6 @@ appears. Responses are compared and requests are recorded with these aliases, so
 other replaces is a difference.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re

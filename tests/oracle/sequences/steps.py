@@ -1,7 +1,5 @@
 """Draws the next request of a sequence from the object as the server has stored it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from random import Random

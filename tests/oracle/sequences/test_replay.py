@@ -1,7 +1,5 @@
 """Podium answers sequences of writes as a real kube-apiserver did, and stores the same objects."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.api.schema import load_schema

@@ -1,7 +1,5 @@
 """Generates certificates and their times when a request is sent, because some rules compare them with the clock."""
 
-from __future__ import annotations
-
 import base64
 from datetime import datetime, timedelta
 from functools import cache

@@ -1,7 +1,5 @@
 """Compare Podium's decisions with those of a kube-apiserver, and list the validation errors that no write reached."""
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import lzma

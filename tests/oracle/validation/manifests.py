@@ -14,8 +14,6 @@ B, and so on. ``!list [ITEM, N]`` and ``!map [KEY, VALUE, N]`` have N entries, i
 ``!base64 TEXT`` encodes a text, and ``!generate [KIND, OPTIONS]`` is a value of ``certificates.py``.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Sends the writes of one sample as dry runs, and reduces each response to its decisions."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Builds kube-apiserver with Go's coverage counters, and finds the statements that create a validation error."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections import defaultdict

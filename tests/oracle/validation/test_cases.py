@@ -1,7 +1,5 @@
 """Podium decides the cases, and a part of the walk, as a real kube-apiserver did. The full suite has the whole walk."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.oracle.generated.compare import prepare

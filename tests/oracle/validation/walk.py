@@ -1,7 +1,5 @@
 """Changes one field of a valid object at a time: removes the field, adds it, and sets it to other values."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from functools import cache

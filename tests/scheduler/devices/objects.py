@@ -1,7 +1,5 @@
 """Objects of dynamic resource allocation for tests. All devices are of one driver, and in the class ``gpu``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object

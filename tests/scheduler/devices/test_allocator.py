@@ -1,7 +1,5 @@
 """Which devices the claims of one pod get on one node."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from dataclasses import replace

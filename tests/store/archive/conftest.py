@@ -1,7 +1,5 @@
 """No test cuts the power, so none has to wait for the disk."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.store.archive import segment

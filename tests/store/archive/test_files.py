@@ -1,7 +1,5 @@
 """How much room the recorded history takes."""
 
-from __future__ import annotations
-
 import os
 import random
 import sqlite3

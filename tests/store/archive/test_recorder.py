@@ -1,7 +1,5 @@
 """The recorded history against a recount of the store's log, through restarts, compactions and lost changes."""
 
-from __future__ import annotations
-
 import os
 import random
 import sqlite3

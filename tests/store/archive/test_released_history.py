@@ -4,8 +4,6 @@
 every value, and the revisions of a Deployment that was deleted in the end.
 """
 
-from __future__ import annotations
-
 import json
 from hashlib import sha256
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Compares the answers that clients got with the model, and checks that their revisions agree with real time."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 
 from tests.store.checks import Violation

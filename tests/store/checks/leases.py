@@ -1,7 +1,5 @@
 """Checks that no lease is renewed after it has expired, and that none expires too early."""
 
-from __future__ import annotations
-
 from tests.store.checks import Violation
 from tests.store.simulation.clients import Renewal
 from tests.store.simulation.node import MAX_SKEW

@@ -1,8 +1,6 @@
 """A second, simpler state machine. It computes the state and the replies that must follow from the committed
 commands."""
 
-from __future__ import annotations
-
 from orchestrator.store.commands import (
     Command,
     GrantLeaseCommand,

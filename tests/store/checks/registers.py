@@ -5,8 +5,6 @@ An operation without an answer may have taken effect at any time after it began,
 read its value.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.store.checks import Violation

@@ -1,7 +1,5 @@
 """Checks the safety properties of Raft (§5.2 to §5.4) for leaders, logs and applied entries."""
 
-from __future__ import annotations
-
 from orchestrator.store.mvcc.machine import ApplyResult
 from orchestrator.store.raft.config import decode_config
 from orchestrator.store.raft.core import Raft

@@ -1,7 +1,5 @@
 """Checks that each watcher received all changes once and in order."""
 
-from __future__ import annotations
-
 from tests.store.checks import Violation
 from tests.store.checks.model import Event
 from tests.store.simulation.watchers import WatchSpan

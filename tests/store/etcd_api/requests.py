@@ -1,7 +1,5 @@
 """Requests that etcd and the gateway must answer identically, in the order they are sent. ``b64`` makes base64."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The gateway and a real etcd are sent the same requests and must answer identically, field by field."""
 
-from __future__ import annotations
-
 import asyncio
 import gzip
 import json

@@ -1,7 +1,5 @@
 """The gateway with a store in memory: behaviour that cannot be compared with etcd."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 from base64 import b64decode

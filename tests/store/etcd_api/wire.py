@@ -1,7 +1,5 @@
 """A fake transport, which records what was written and whether the connection is open."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from base64 import b64encode

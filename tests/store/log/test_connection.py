@@ -1,7 +1,5 @@
 """Small writes run on the caller's thread while the disk is fast, and on the connection's thread after a slow write."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Logs of older formats can be read, and are upgraded completely or not at all."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterable
 from contextlib import closing

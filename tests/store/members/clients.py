@@ -3,8 +3,6 @@
 A failed request is not repeated. If a member did not answer, the next request goes to another one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

@@ -1,7 +1,5 @@
 """The faults. Each run has one, whose kind and duration are drawn from the seed."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Awaitable, Callable

@@ -1,7 +1,5 @@
 """Reads the final history from each member, and compares the records of clients and watchers with it."""
 
-from __future__ import annotations
-
 import asyncio
 
 from tests.store.checks import Violation, clients, registers, watching

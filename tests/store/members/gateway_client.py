@@ -1,8 +1,6 @@
 """A connection to a member's gateway, for one request at a time. Its exceptions say whether a failed request may have
 been served."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64decode, b64encode
 from collections.abc import AsyncIterator

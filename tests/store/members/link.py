@@ -1,7 +1,5 @@
 """A TCP proxy between two members, which can hold back bytes in each direction or break the connections."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

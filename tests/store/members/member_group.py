@@ -1,7 +1,5 @@
 """Three members with the links between them."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import itertools

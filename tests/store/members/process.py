@@ -1,7 +1,5 @@
 """The process of a member: the real command, forked from a process that has already imported all modules."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import signal

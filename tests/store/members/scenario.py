@@ -1,7 +1,5 @@
 """One run: three members with clients and watchers, one fault, and the checks afterwards."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Needs root and loop devices.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Watchers that receive all changes from the first one on, and continue at another member if theirs fails."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 

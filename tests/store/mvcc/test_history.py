@@ -1,7 +1,5 @@
 """Compares the history with a plain list of all records, most of which the history has compressed."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from itertools import islice

@@ -1,7 +1,5 @@
 """Compressed blocks of old records: similar records take little space, and unpacking restores every row."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 

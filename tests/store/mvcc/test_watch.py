@@ -1,7 +1,5 @@
 """Frames that a watcher's mailbox does not accept are sent again."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 import pytest

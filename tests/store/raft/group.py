@@ -1,7 +1,5 @@
 """A Raft group for tests, with simulated disks and a list of messages that are not delivered yet."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.store.raft.config import Membership, decode_config

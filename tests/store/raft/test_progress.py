@@ -1,7 +1,5 @@
 """The state that a leader keeps for another member."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.store.raft.progress import MAX_IN_FLIGHT, PeerProgress, ReplicationState

@@ -1,8 +1,6 @@
 """Random runs of a group with lost and reordered messages, crashes and partitions. The invariants are checked after
 each step."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

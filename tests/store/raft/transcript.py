@@ -4,8 +4,6 @@ A file consists of ``> command`` lines with their outputs. ``python -m tests.sto
 the outputs; review the difference like code.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from orchestrator.store.raft.config import Membership, UnsafeMembershipChange

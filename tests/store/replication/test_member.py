@@ -1,7 +1,5 @@
 """One member with simulated messages of the others: replies to its previous run, and writes after a snapshot."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.store.commands import WriteCommand, decode_command, encode_command

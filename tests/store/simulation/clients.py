@@ -4,8 +4,6 @@ A client without an answer repeats the request at another member. A write keeps 
 most once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Protocol

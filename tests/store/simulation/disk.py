@@ -4,8 +4,6 @@ The rows are batches in the real encoding, of the current or the previous format
 damaged, because each call returns after its sync.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import AsyncIterator, Generator, Iterable
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Injects faults into a simulation: a few kinds, drawn from the seed. Most of them hit the leader."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from functools import partial
 from typing import Protocol

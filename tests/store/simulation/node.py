@@ -1,7 +1,5 @@
 """One member on its own simulated machine: a disk, a clock that is slightly fast or slow, and crashes at any moment."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any

@@ -5,8 +5,6 @@ The previous version writes the previous log format, and its messages lack the f
 version adds a field to each message and also sends unknown messages.
 """
 
-from __future__ import annotations
-
 import random
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Counts the faults and events of simulations by name, which shows those that never occur."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 EVENT_NAMES = (

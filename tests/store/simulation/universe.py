@@ -1,8 +1,6 @@
 """The simulation of one seed: a group with clients, watchers and faults. After the faults have ended the group must
 recover."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any

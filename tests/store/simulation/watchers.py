@@ -1,7 +1,5 @@
 """Watchers that continue after crashes and snapshots, and record every event."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 import msgspec

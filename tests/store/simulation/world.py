@@ -1,7 +1,5 @@
 """Virtual time, and a network that loses, duplicates and delays messages and can be partitioned."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from heapq import heappop, heappush

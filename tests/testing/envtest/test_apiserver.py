@@ -1,7 +1,5 @@
 """The API server of envtest, within this process."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """The flags that envtest and its users give to kube-apiserver."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

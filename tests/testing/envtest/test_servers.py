@@ -1,7 +1,5 @@
 """The stand-ins for etcd and kube-apiserver, started as envtest does it."""
 
-from __future__ import annotations
-
 import datetime
 import json
 import os

@@ -7,8 +7,6 @@
 - Kubernetes' own types: ``addresses``, ``urls``, ``quantities``, ``versions``, ``authorizer``.
 """
 
-from __future__ import annotations
-
 from orchestrator.api.cel.library.addresses import ADDRESSES
 from orchestrator.api.cel.library.arithmetic import OPERATORS
 from orchestrator.api.cel.library.authorizer import AUTHORIZATION

@@ -1,7 +1,5 @@
 """IP addresses (``ip``) and networks (``cidr``)."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Address, IPv4Interface, IPv6Address, IPv6Interface, ip_address, ip_interface
 
 from orchestrator.api.cel.errors import EvaluationError

@@ -1,7 +1,5 @@
 """Operators on numbers, texts and times, with the limits of 64 bits."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable
 from typing import Any

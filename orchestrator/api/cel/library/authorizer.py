@@ -1,7 +1,5 @@
 """Access checks (``authorizer``), which only expressions of admission may use."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

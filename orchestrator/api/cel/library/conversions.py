@@ -1,7 +1,5 @@
 """Conversions between types: ``int('3')``, ``string(4)``, ``timestamp(...)``."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any

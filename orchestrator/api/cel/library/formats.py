@@ -1,7 +1,5 @@
 """Named formats of strings (``format``)."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re

@@ -1,7 +1,5 @@
 """String formatting, as in ``'%s and %d'.format([...])``."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Functions for lists, sets and maps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import pairwise
 from typing import Any

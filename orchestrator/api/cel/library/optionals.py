@@ -1,7 +1,5 @@
 """Optional values. ``or``, ``orValue`` and the operators with ``?`` are evaluated by the compiler."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.cel.errors import EvaluationError

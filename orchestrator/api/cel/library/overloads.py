@@ -1,7 +1,5 @@
 """Overloads: how the libraries declare their functions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -3,8 +3,6 @@
 RE2 needs a time that is linear to the text, while a short pattern could keep Python's own engine busy for hours.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Quantities of resources (``quantity``)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.cel.errors import EvaluationError

@@ -1,7 +1,5 @@
 """Functions for strings."""
 
-from __future__ import annotations
-
 import string
 
 from orchestrator.api.cel.errors import EvaluationError

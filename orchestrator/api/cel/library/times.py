@@ -1,7 +1,5 @@
 """Timestamps and durations, exact to the nanosecond."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from contextlib import suppress

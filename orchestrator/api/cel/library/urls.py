@@ -1,7 +1,5 @@
 """URLs (``url``)."""
 
-from __future__ import annotations
-
 from urllib.parse import SplitResult, parse_qs, quote, urlsplit
 
 import msgspec

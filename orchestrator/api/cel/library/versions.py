@@ -1,7 +1,5 @@
 """Semantic versions (``semver``)."""
 
-from __future__ import annotations
-
 import re
 from functools import total_ordering
 

@@ -4,8 +4,6 @@
 ``controller_revision`` is the history of the last two. Pod templates are validated in ``api.pod``.
 """
 
-from __future__ import annotations
-
 from orchestrator.api.groups.apps import controller_revision, daemon_set, deployment, replica_set, stateful_set
 from orchestrator.api.groups.apps.daemon_set import TEMPLATE_GENERATION, set_daemon_set_defaults, validate_daemon_set
 from orchestrator.api.groups.apps.deployment import set_deployment_defaults, validate_deployment

@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of DaemonSet."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

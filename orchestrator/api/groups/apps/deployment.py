@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of Deployment."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.groups.apps.workload import (

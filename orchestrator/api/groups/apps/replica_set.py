@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of ReplicaSet."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.groups.apps.workload import WIDE, validate_selector_and_template, validate_selector_unchanged

@@ -1,7 +1,5 @@
 """What the workloads have in common: a selector, a pod template and an update strategy."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.workload_validation import is_invalid_selector, validate_template_selector
 from orchestrator.api.pod.validation import validate_template
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Validation of the spec of a PersistentVolumeClaim, which pods and StatefulSets have as a template too."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain

@@ -1,7 +1,5 @@
 """The table columns of ComponentStatus."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.strategy import Rules

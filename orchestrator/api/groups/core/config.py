@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of ConfigMap, Secret and ServiceAccount."""
 
-from __future__ import annotations
-
 import base64
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """Validation of Endpoints."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.addresses import ADDRESS_TEXT, CACHE_SIZE, validate_endpoint_ip, validate_ip
 from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object

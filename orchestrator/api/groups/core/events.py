@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of Event. The core group and ``events.k8s.io`` name its fields differently."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

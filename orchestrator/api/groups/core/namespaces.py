@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of Namespace."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.codec.zeros import fill_status_zero_values

@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of Node."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Defaults and validation of the source of a PersistentVolume: where its data is."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 

@@ -1,7 +1,5 @@
 """Warnings for PersistentVolumes and PersistentVolumeClaims."""
 
-from __future__ import annotations
-
 from orchestrator.api.kind_warnings import warn_deprecated_label_keys
 from orchestrator.api.pod.volumes.warnings import fractional_storage_warnings
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """The table columns of pods: the status text of ``kubectl get pods``, ready containers, restarts."""
 
-from __future__ import annotations
-
 from typing import Any, TypedDict
 
 import msgspec

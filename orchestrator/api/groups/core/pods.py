@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of Pod and PodTemplate."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

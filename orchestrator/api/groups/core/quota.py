@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of ResourceQuota and LimitRange."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.groups.core.resource_names import (

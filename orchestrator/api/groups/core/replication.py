@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of ReplicationController."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.groups.core.warnings import workload_warnings

@@ -1,7 +1,5 @@
 """Names of compute resources: which a container, a quota or a limit can name, and how their amounts are checked."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.apimachinery.bounded_cache import bounded_cache

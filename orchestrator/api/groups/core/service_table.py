@@ -1,7 +1,5 @@
 """The table columns of Service and Endpoints."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.api.table_cells import NONE, format_labels, format_object_age, name_of, parse_columns

@@ -1,7 +1,5 @@
 """Validation of Services and their updates."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Defaults of Service and Endpoints. The API server allocates addresses and node ports before validation."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.core.endpoints_validation import validate_endpoints
 from orchestrator.api.groups.core.service_table import (
     ENDPOINTS_COLUMNS,

@@ -1,7 +1,5 @@
 """Defaults, validation and table columns of PersistentVolume and PersistentVolumeClaim."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from posixpath import normpath
 from typing import Any

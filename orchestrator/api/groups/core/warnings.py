@@ -1,7 +1,5 @@
 """Warnings for pods and Services that are valid but probably not what their author wants."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from ipaddress import ip_address
 from typing import Any

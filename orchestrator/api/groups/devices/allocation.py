@@ -1,7 +1,5 @@
 """Helpers for claims and their allocations that the scheduler, the controllers and quota share."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """How much of a device's capacity one claim may take, where several claims share the device."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from orchestrator.api.ratcheting import ratchet

@@ -1,7 +1,5 @@
 """Validation of ResourceClaims, ResourceClaimTemplates and DeviceClasses."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from functools import partial
 from typing import Any

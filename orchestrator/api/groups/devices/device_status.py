@@ -1,7 +1,5 @@
 """Validation of what drivers report about allocated devices in `status.devices` of a ResourceClaim."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from ipaddress import ip_interface

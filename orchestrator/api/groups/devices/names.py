@@ -1,7 +1,5 @@
 """Names of drivers, pools and attributes, and the limits of lists."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Expressions that choose devices: whether they compile, and their results."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from orchestrator.api.ratcheting import ratchet

@@ -1,7 +1,5 @@
 """The devices that a driver offers in ResourceSlices."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from functools import partial

@@ -1,7 +1,5 @@
 """The status of a ResourceClaim: its allocation, its consumers, and what drivers report of its devices."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Taints of devices, and the tolerations of requests."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.devices.names import (
     validate_device_name,
     validate_name,

@@ -1,7 +1,5 @@
 """Validation of the templates from which claims are made for pods: in ephemeral volumes and in StatefulSets."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.core.claim_validation import validate_claim_spec, validate_data_sources
 from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object

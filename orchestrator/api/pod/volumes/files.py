@@ -1,7 +1,5 @@
 """Validation of the files in a volume: their paths and modes, and the items of plain and projected sources."""
 
-from __future__ import annotations
-
 from orchestrator.api.pod.field_references import validate_field_reference, validate_resource_reference
 from orchestrator.api.pod.security_validation import MAX_ID
 from orchestrator.apimachinery.encoded import Object

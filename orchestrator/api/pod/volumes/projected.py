@@ -1,7 +1,5 @@
 """Validation of projected volumes: each source, and that no two of them write the same file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.groups.certificates import (

@@ -1,7 +1,5 @@
 """Validation of the volumes of a pod."""
 
-from __future__ import annotations
-
 from orchestrator.api.groups.core.persistent_sources import validate_inline_source, validate_iscsi_interface
 from orchestrator.api.pod.volumes.claim_templates import check_ephemeral_template
 from orchestrator.api.pod.volumes.files import (

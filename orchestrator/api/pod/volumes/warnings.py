@@ -1,7 +1,5 @@
 """Warnings for the volumes of a pod: types that do nothing, fractions of bytes, and files that hide each other."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Evaluates the access checks of CEL expressions (``authorizer``)."""
 
-from __future__ import annotations
-
 from orchestrator.api.admission.expressions import AccessDecider
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.authorizer import Authorizer

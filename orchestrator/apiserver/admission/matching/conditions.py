@@ -1,7 +1,5 @@
 """The match conditions of a webhook or a policy."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.api.admission.environment import create_activation

@@ -1,7 +1,5 @@
 """The ``MatchResources`` of a policy or of a binding, narrowed to one kind of request."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """An index of the webhooks or policies that cover each kind of request, and that may select a write."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence

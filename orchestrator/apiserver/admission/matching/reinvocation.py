@@ -1,7 +1,5 @@
 """What decides whether mutating webhooks and policies run a second time for one write."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 
 import msgspec

@@ -1,7 +1,5 @@
 """The description of a request for webhooks and policies: an ``AdmissionRequest`` without its uid and objects. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.views import get_body_kind

@@ -1,7 +1,5 @@
 """Whether the rules of a webhook or a policy cover a request. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 
 import msgspec

@@ -1,7 +1,5 @@
 """Whether the selectors of a webhook or a policy select a write."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from orchestrator.apimachinery.encoded import Object

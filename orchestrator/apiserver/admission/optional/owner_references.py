@@ -3,8 +3,6 @@
 A changed reference can get an object deleted, and ``blockOwnerDeletion`` can delay the deletion of the owner.
 """
 
-from __future__ import annotations
-
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """The table of the admission plugins that are off by default."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from functools import partial
 

@@ -1,7 +1,5 @@
 """AlwaysPullImages, ExtendedResourceToleration, LimitPodHardAntiAffinityTopology and PodNodeSelector."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.api.groups.core.resource_names import is_extended

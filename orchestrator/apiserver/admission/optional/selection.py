@@ -1,7 +1,5 @@
 """Selects the admission plugins for ``--enable-admission-plugins`` and ``--disable-admission-plugins``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.api.features.apis import GATED_PLUGINS

@@ -1,7 +1,5 @@
 """DenyServiceExternalIPs: a Service can keep or lose its external addresses, but gets no new ones."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.writes.write import Write
 

@@ -1,7 +1,5 @@
 """The checks of the baseline level, which prevents known privilege escalations."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.pod_security.violation import (

@@ -1,7 +1,5 @@
 """Runs the checks of one standard on pods, and formats the violations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import lru_cache
 

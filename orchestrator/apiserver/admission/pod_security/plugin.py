@@ -1,7 +1,5 @@
 """The PodSecurity admission plugin: checks pods, objects with a pod template, and namespaces whose labels change."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.reason import Reason
 from orchestrator.api.schema import Resource

@@ -1,7 +1,5 @@
 """The labels of a namespace that say which standard its pods have to meet."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from enum import IntEnum

@@ -1,7 +1,5 @@
 """The checks of the restricted level, which asks pods to give up all that they do not need."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.pod_security.baseline import check_seccomp_profile, describe_extra_capabilities
 from orchestrator.apiserver.admission.pod_security.violation import (

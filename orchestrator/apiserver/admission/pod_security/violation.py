@@ -1,7 +1,5 @@
 """What a check returns, and the parts of pods and of messages that many checks share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 

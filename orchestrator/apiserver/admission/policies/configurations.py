@@ -1,7 +1,5 @@
 """The policies with their bindings, and which of them cover a kind of request."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The errors for requests that a policy refuses, with Kubernetes' messages, on which clients and tests rely. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

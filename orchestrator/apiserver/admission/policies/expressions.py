@@ -1,7 +1,5 @@
 """Evaluates the expressions of a policy for one write."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Merges the result of an ``ApplyConfiguration`` into an object, as server-side apply does. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

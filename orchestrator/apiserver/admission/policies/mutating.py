@@ -4,8 +4,6 @@ Rules and selectors are matched against the object before the first mutation. If
 plugins run again, and then so do the policies with ``reinvocationPolicy: IfNeeded``, even the one that ran last.
 """
 
-from __future__ import annotations
-
 from orchestrator.api.admission.expressions import CONFIGURATION, PATCH, OutOfBudget
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource

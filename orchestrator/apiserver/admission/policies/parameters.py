@@ -1,7 +1,5 @@
 """Finds the parameters that a binding names (``paramRef``)."""
 
-from __future__ import annotations
-
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """Builds the two admission plugins that evaluate mutating and validating policies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The policies that are evaluated for one write."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """Validating policies: every expression has to give true."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

@@ -1,7 +1,5 @@
 """One call of a webhook: the review, the response, and what the caller and the audit record learn from it."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -3,8 +3,6 @@
 ``aiohttp`` is imported with the first call, because most clusters have no webhooks.
 """
 
-from __future__ import annotations
-
 import io
 import ssl
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The webhooks of all configurations, and which of them cover a kind of request."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import posixpath

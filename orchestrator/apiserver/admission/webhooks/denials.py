@@ -1,7 +1,5 @@
 """The errors for requests that a webhook refuses, with Kubernetes' messages, on which clients and tests rely. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote

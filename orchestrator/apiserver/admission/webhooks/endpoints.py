@@ -1,7 +1,5 @@
 """Finds the address of a ready endpoint of a Service."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 

@@ -4,8 +4,6 @@ If a webhook changed the object, the built-in plugins run again. Then the webhoo
 run a second time, if the object was changed after they had seen it.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import orjson

@@ -1,7 +1,5 @@
 """Builds the two admission plugins that call mutating and validating webhooks."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

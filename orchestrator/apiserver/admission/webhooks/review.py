@@ -1,7 +1,5 @@
 """Encodes the ``AdmissionReview`` request to a webhook, and parses its response. Pure."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 from typing import Any

@@ -1,7 +1,5 @@
 """Whether a webhook whose rules cover a kind of request is called for one write: its selectors and match conditions."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from orchestrator.api.custom.catalog import ResourceCatalog

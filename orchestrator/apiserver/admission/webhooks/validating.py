@@ -1,7 +1,5 @@
 """Validating webhooks: they are called concurrently, and each has to allow the request."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

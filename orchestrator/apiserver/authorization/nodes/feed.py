@@ -3,8 +3,6 @@
 Nothing is watched before a kubelet connects over HTTPS: a cluster whose nodes are all Podium's own needs no index.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The objects that a pod or a persistent volume refers to by name."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from orchestrator.apimachinery.encoded import Object

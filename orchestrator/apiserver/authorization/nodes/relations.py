@@ -5,8 +5,6 @@ PersistentVolumeClaim <- PersistentVolume <- Secret
 node <- VolumeAttachment, ResourceSlice, PodCertificateRequest
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.apimachinery.encoded import Object, decode_part

@@ -1,7 +1,5 @@
 """NodeRestriction: a kubelet that connects over HTTPS writes only its own Node, Lease and pods, and few labels."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 from collections.abc import Awaitable, Callable, Iterable

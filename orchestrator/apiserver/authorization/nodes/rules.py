@@ -4,8 +4,6 @@ Where only the written object shows whether a write concerns the node, the write
 looks at the object.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from orchestrator.apimachinery.bounded_cache import bounded_cache

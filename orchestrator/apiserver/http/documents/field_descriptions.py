@@ -4,8 +4,6 @@ The texts are the docstrings of the distribution ``lightkube-models``. A module 
 It is read as text, because importing it would need ``lightkube`` itself and build hundreds of classes.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from importlib.util import find_spec

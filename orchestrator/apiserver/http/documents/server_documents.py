@@ -1,7 +1,5 @@
 """The documents at non-resource paths: discovery, OpenAPI, version, health checks and process metrics."""
 
-from __future__ import annotations
-
 import hashlib
 import platform
 from collections.abc import Callable

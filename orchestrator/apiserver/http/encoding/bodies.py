@@ -1,7 +1,5 @@
 """Converts request bodies from JSON, YAML or protobuf to MessagePack."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Converts a response from JSON to other formats. A list is converted in parts, to bound memory and C calls."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The forms in which a stored object is sent: whole or as its metadata, in JSON or in protobuf."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

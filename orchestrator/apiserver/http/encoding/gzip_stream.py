@@ -1,7 +1,5 @@
 """Compresses large responses, and the initial objects of a watch, with gzip."""
 
-from __future__ import annotations
-
 import struct
 import zlib
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Encodes stored objects as JSON, with bounded caches of the parts that objects and their revisions share."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

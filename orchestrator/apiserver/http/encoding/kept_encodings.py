@@ -5,8 +5,6 @@ with the same content, so an outdated entry costs time but changes no response. 
 a lock. A race can only drop an entry, keep an outdated one or miscount bytes until the next ``retain``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Set
 
 import lz4.block

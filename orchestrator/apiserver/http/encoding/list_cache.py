@@ -5,8 +5,6 @@ of the cached list: its number of objects and their highest revision. While the 
 copied from the store to the front end.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import NamedTuple
 

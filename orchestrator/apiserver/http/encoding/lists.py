@@ -1,7 +1,5 @@
 """Encodes a list one slice at a time. Other tasks run between two slices."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from dataclasses import dataclass

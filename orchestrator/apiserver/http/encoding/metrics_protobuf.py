@@ -3,8 +3,6 @@
 The field numbers are those of ``io.prometheus.client`` in ``metrics.proto``. prometheus-client cannot write the format.
 """
 
-from __future__ import annotations
-
 import struct
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Content negotiation: parses ``Content-Type`` and selects the response format from ``Accept``."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from orchestrator.apimachinery import errors

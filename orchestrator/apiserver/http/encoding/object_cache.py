@@ -8,8 +8,6 @@ For the large kinds that ``http.warming`` follows, all of these reads also share
 then costs one encoding instead of those of its whole run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 
 import lz4.block

@@ -1,7 +1,5 @@
 """Encodes stored objects and watch events in protobuf."""
 
-from __future__ import annotations
-
 import struct
 from functools import cache, lru_cache
 

@@ -1,7 +1,5 @@
 """Encodes a ``Response`` as an HTTP response in the requested format."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -3,8 +3,6 @@
 An object never changes its shard, so the responses of the store are filtered just before they are encoded.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The JSON of a list in slices. No single C call reads the whole list, because such a call gives the loop no turn."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

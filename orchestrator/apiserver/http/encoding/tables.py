@@ -1,7 +1,5 @@
 """Converts objects to ``Table`` or ``PartialObjectMetadata``, which clients request by ``as=`` in ``Accept``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

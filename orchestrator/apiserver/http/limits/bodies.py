@@ -4,8 +4,6 @@ The API server authorizes the complete request again, and only that decision gra
 work for a caller who may not ask, so it can be cached.
 """
 
-from __future__ import annotations
-
 import asyncio
 import zlib
 from collections.abc import AsyncIterator

@@ -7,8 +7,6 @@ The size of a list is unknown until it has been read. So a request that would ha
 the condition that it is small, and waits only if the API server refuses that.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable

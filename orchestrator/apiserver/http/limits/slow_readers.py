@@ -9,8 +9,6 @@ user therefore take turns, and a turn lasts until the data is sent or the client
 Watches whose clients lag take turns in a queue of their own, so that they do not delay the user's other requests.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections import Counter

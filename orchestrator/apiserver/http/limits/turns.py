@@ -1,7 +1,5 @@
 """Lets the requests of a user take turns at work that needs much memory."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 

@@ -5,8 +5,6 @@ has run out of credit or starts from an old revision, the store encodes the back
 several megabytes. Such a watch catches up with one frame at a time, and needs a turn of its user for each frame.
 """
 
-from __future__ import annotations
-
 from actors import Ref
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.limits.slow_readers import MonitoredStream

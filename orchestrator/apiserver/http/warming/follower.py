@@ -4,8 +4,6 @@ The watch gets credit for one frame at a time, and only while the process is idl
 holds the changes back, or ends the watch. After the end of a watch, a new list finds most objects already encoded.
 """
 
-from __future__ import annotations
-
 import asyncio
 import gc
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence

@@ -3,8 +3,6 @@
 CPU time would not do: a process that the machine starves uses little of it, although requests are waiting.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator, Callable

@@ -3,8 +3,6 @@
 Only the pods are watched while they are few. Other small kinds are counted again whenever the cluster has grown.
 """
 
-from __future__ import annotations
-
 from actors import Context, Ref
 from orchestrator.api.schema import Resource
 from orchestrator.apiserver.frontend_messages import ServerRequest

@@ -3,8 +3,6 @@
 kind calls the program once. At a restart of the node, runit starts the service with the stored settings.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import socket

@@ -1,7 +1,5 @@
 """``podium node-image``: builds the node image for kind."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from functools import partial

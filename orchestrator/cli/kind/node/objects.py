@@ -1,7 +1,5 @@
 """The objects that kubeadm leaves in a cluster, and that scripts and joining workers read."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A step of the node image's build: puts the images that every cluster needs into containerd's store."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

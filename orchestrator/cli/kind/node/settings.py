@@ -1,7 +1,5 @@
 """Translates the configuration that kind writes for kubeadm. Each setting takes effect, gets a note, or is refused."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, field
 from ipaddress import ip_address

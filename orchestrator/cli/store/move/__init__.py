@@ -9,8 +9,6 @@ never run together, wherever the command is interrupted. An undo first checks th
 Next: ``store.etcd_backend.moving``.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 

@@ -1,7 +1,5 @@
 """The error of ``podium store move``."""
 
-from __future__ import annotations
-
 from orchestrator.cli.errors import CommandError
 
 

@@ -1,7 +1,5 @@
 """What a move to etcd changes in a data directory. Each step can be repeated."""
 
-from __future__ import annotations
-
 import argparse
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Moves the stopped members of one data directory to etcd."""
 
-from __future__ import annotations
-
 import argparse
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Takes the members of one data directory back to the logs that a move has set aside."""
 
-from __future__ import annotations
-
 import argparse
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``podium attach``: connect the terminal to the program of a running container."""
 
-from __future__ import annotations
-
 import argparse
 
 from orchestrator.cli.remote import pods as of_pods

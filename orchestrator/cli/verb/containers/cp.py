@@ -1,7 +1,5 @@
 """``podium cp``: copy files and directories to or from a container, whose image must have ``tar``."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import posixpath

@@ -1,7 +1,5 @@
 """``podium logs --daemon``: print the log of the daemon on this machine, whether it runs or not."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

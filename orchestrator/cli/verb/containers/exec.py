@@ -1,7 +1,5 @@
 """``podium exec``: run a command in a container and exit with its exit code."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

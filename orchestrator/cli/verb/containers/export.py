@@ -3,8 +3,6 @@
 The archive is for a run that has failed, so the export continues after every error and lists the errors in the archive.
 """
 
-from __future__ import annotations
-
 import argparse
 import io
 import math

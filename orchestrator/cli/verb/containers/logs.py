@@ -1,7 +1,5 @@
 """``podium logs``: print the logs of containers."""
 
-from __future__ import annotations
-
 import argparse
 import math
 import sys

@@ -3,8 +3,6 @@
 As for kubectl, the WebSocket carries SPDY, because only that protocol can tell the pod that a client has finished.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import sys

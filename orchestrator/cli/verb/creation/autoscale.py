@@ -1,7 +1,5 @@
 """``podium autoscale``: create a HorizontalPodAutoscaler that follows CPU load."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

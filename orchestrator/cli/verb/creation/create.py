@@ -1,7 +1,5 @@
 """``podium create``: create objects from manifests or from arguments."""
 
-from __future__ import annotations
-
 import argparse
 
 from orchestrator.cli.errors import CommandError

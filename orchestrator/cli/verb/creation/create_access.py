@@ -1,7 +1,5 @@
 """``podium create`` for ServiceAccounts, Roles, ClusterRoles and their bindings."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from typing import Any

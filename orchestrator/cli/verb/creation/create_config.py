@@ -1,7 +1,5 @@
 """``podium create`` for Namespaces, ConfigMaps, Secrets, quotas, disruption budgets and PriorityClasses."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

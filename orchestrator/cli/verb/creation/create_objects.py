@@ -1,7 +1,5 @@
 """Creates objects and prints the result, for ``create``, ``run``, ``expose`` and ``autoscale``."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from typing import Any

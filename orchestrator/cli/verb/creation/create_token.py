@@ -1,7 +1,5 @@
 """``podium create token``: request a token of a ServiceAccount, and print it."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

@@ -1,8 +1,6 @@
 """``podium create`` for workloads, Services and Ingresses. An ``ObjectGenerator`` declares the arguments and builds the
 object."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """``podium expose``: create a Service for a workload, a pod or another Service."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

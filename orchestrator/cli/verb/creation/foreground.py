@@ -1,7 +1,5 @@
 """Keeps a new pod in the foreground, for ``podium run -i``: connects to its program and returns its exit code."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from typing import Any

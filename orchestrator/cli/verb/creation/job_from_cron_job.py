@@ -1,7 +1,5 @@
 """``podium create job --from cronjob/NAME``."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

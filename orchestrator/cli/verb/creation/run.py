@@ -1,7 +1,5 @@
 """``podium run``: create a pod from an image, in the foreground if wanted."""
 
-from __future__ import annotations
-
 import argparse
 from typing import Any
 

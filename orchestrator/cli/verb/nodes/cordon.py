@@ -1,7 +1,5 @@
 """``podium cordon`` and ``podium uncordon``: mark nodes unschedulable or schedulable. ``drain`` cordons too."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Sequence

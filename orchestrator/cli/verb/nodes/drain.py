@@ -1,7 +1,5 @@
 """``podium drain``: cordon a node and evict its pods, within their PodDisruptionBudgets."""
 
-from __future__ import annotations
-
 import argparse
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """``podium node add``: create Node objects, each of which a simulated cluster makes a live node."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """``podium taint``: ``key=value:NoSchedule`` sets a taint, ``key:NoSchedule-`` and ``key-`` remove it."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from itertools import combinations

@@ -1,7 +1,5 @@
 """``podium rollout``: manage the rollout of Deployments, StatefulSets and DaemonSets."""
 
-from __future__ import annotations
-
 import argparse
 import time
 from typing import Any

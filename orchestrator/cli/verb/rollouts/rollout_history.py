@@ -1,7 +1,5 @@
 """The revisions of a workload: a Deployment keeps them in ReplicaSets, the others in ControllerRevisions."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 

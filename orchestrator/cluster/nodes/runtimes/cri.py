@@ -1,7 +1,5 @@
 """Creates the kubelets of nodes that use containerd or CRI-O."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Creates the kubelets of nodes that share a Docker engine, and the network of their pods."""
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 from collections.abc import Iterator

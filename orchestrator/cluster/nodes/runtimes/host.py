@@ -1,7 +1,5 @@
 """What the factories of real nodes share: the directories, volumes and images, and the firewall of the pods."""
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import shutil

@@ -1,7 +1,5 @@
 """Creates the kubelets of nodes whose containers are processes of this machine."""
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 from collections.abc import Iterator

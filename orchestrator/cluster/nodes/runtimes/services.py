@@ -1,7 +1,5 @@
 """What the factories of all runtimes take and return."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Creates the kubelets of simulated nodes."""
 
-from __future__ import annotations
-
 import ipaddress
 import random
 from collections.abc import Mapping, Sequence

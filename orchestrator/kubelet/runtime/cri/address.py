@@ -1,7 +1,5 @@
 """Finds the socket of a container runtime: the configured one, else the usual ones of containerd and CRI-O."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from importlib.util import find_spec

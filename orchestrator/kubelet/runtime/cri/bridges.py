@@ -4,8 +4,6 @@ The plugin ``bridge`` refuses a bridge that has another IPv4 range. So a new ran
 still run keep their addresses on the former bridge.
 """
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import socket

@@ -1,7 +1,5 @@
 """Removes the pods that a killed daemon left in the runtime."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

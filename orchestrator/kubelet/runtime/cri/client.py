@@ -1,7 +1,5 @@
 """Calls a container runtime by gRPC over its socket."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import AsyncIterator, Iterator, Mapping
 from pathlib import Path

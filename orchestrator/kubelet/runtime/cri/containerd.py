@@ -1,7 +1,5 @@
 """What containerd offers besides CRI: events and leaked tasks, and images without a registry."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import platform

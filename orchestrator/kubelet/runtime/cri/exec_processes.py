@@ -3,8 +3,6 @@
 CRI does not say which process a session has started, so it is found among those of the machine.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import time

@@ -1,7 +1,5 @@
 """The files of a pod on the node: its sandbox's configuration, logs, termination messages. Blocking."""
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Loads images from archives into containerd, and removes them."""
 
-from __future__ import annotations
-
 import asyncio
 import tarfile
 import tempfile

@@ -1,7 +1,5 @@
 """Finds and pulls images through the runtime."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 
 from orchestrator.client.nodes.images import NodeImage

@@ -4,8 +4,6 @@ Its file name sorts behind the usual ones, and runtimes use the first file. So a
 writes wins at once, also when it comes later. While ``DISABLING_FILE`` exists, Podium does not create its file.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import json
 import subprocess

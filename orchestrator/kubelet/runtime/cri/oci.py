@@ -3,8 +3,6 @@
 Blocking where it reads files: call it in a thread.
 """
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import hashlib

@@ -1,7 +1,5 @@
 """Translates the runtime's descriptions of sandboxes and containers. Pure."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 

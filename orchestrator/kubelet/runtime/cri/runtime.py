@@ -4,8 +4,6 @@ All state is in the runtime, except for the files of a pod, which are below ``ro
 restarted kubelet can adopt its pods. The runtime refuses to create the same attempt twice.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import shutil

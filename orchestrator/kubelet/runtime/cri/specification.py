@@ -1,7 +1,5 @@
 """Builds the configurations of sandboxes and containers for the runtime, with the labels that identify them. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api

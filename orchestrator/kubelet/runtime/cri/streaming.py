@@ -1,7 +1,5 @@
 """Exec, attach and port-forward by the streaming URLs of the runtime: SPDY/3.1 with one stream per channel."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The fields of a pod spec that the cri runtime supports."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 import msgspec

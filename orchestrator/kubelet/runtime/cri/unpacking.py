@@ -1,7 +1,5 @@
 """Writes the files of an image to a directory, for image volumes. containerd applies the layers one after the other."""
 
-from __future__ import annotations
-
 import json
 import platform
 from pathlib import Path

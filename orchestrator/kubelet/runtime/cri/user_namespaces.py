@@ -1,7 +1,5 @@
 """Chooses the IDs of the machine that the users and groups of a pod with ``hostUsers: false`` get. Blocking."""
 
-from __future__ import annotations
-
 import zlib
 from pathlib import Path
 

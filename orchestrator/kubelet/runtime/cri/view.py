@@ -1,7 +1,5 @@
 """What exists in the runtime: the pods of one node, from its lists of sandboxes and containers."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reports the pods whose containers or sandboxes changed, and whether the runtime and its network work."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

@@ -1,7 +1,5 @@
 """Finds the engine of the ``docker`` command: ``DOCKER_HOST``, else the current context, else the usual socket."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

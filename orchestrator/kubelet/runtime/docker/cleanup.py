@@ -1,7 +1,5 @@
 """Removes what a cluster left in the engine and on the disk, without a runtime: its daemon may have been killed."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -4,8 +4,6 @@ Without containerd the engine still lists its containers, but from memory: it st
 after containerd has returned, the engine lists a container that ended in the meantime as running.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Creates containers on an engine that may have been interrupted in an earlier creation."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

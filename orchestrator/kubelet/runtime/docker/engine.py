@@ -1,7 +1,5 @@
 """The connection to a Docker engine: its address, the limits on concurrent requests, and its errors."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Keeps two kinds of operations apart: several of one kind run at once, but never one of each."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import deque

@@ -4,8 +4,6 @@ The engine adds the groups that the image gives a user only if no primary group 
 any case, unless ``supplementalGroupsPolicy`` is Strict.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec

@@ -1,7 +1,5 @@
 """Finds and pulls images with the Docker engine, and creates the image of sandboxes."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import json

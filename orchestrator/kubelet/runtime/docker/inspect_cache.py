@@ -1,7 +1,5 @@
 """Remembers the engine's descriptions of containers, so that a container is inspected only after it has changed."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator
 

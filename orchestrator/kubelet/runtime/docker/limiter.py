@@ -1,7 +1,5 @@
 """Bounds how many operations of one kind run at once, without letting one that hangs hold up the others."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator

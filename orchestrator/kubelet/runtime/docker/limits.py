@@ -1,7 +1,5 @@
 """Adapts the limits of a container to what its engine can set."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import Collection, Mapping

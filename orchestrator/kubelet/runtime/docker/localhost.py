@@ -4,8 +4,6 @@ A socket stays in the network namespace in which it was created. So a short-live
 a batch of unconnected sockets to the daemon, and most connections need no request to the engine.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket

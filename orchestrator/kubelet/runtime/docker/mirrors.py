@@ -1,7 +1,5 @@
 """The names of an image at the mirrors of its registry. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 HUB = "docker.io"

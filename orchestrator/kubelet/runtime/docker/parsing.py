@@ -1,7 +1,5 @@
 """Parses the engine's descriptions of containers. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

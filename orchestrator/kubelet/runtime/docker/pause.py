@@ -5,8 +5,6 @@ with ``shareProcessNamespace``. Then it loops around one system call: ``pause`` 
 on arm64.
 """
 
-from __future__ import annotations
-
 import io
 import struct
 import tarfile

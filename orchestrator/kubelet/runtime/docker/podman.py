@@ -3,8 +3,6 @@
 Podman has no daemon. Its containers outlive the service, and several services may manage the same containers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import functools

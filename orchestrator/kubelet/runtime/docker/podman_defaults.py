@@ -1,7 +1,5 @@
 """Replaces Podman's defaults with what a container gets from containerd 2 and from Docker."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from pathlib import Path, PurePosixPath

@@ -4,8 +4,6 @@ Docker before 23 cannot start a privileged container there. Listing the equivale
 container all the capabilities that are available.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import TYPE_CHECKING, Any
 

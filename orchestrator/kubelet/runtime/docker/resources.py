@@ -1,7 +1,5 @@
 """Translates requests and limits to the engine's settings, as ``pkg/kubelet/cm/helpers_linux.go`` does. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.kubelet.runtime.runtime import UNUSABLE_MEMORY_BYTES, ContainerConfig, ContainerSize

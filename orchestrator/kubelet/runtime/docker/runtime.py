@@ -5,8 +5,6 @@ Labels identify the owner, so a restarted kubelet can adopt its containers. The 
 because the kubelet restarts containers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Exec and attach sessions over a hijacked HTTP connection to the engine."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable

@@ -1,7 +1,5 @@
 """Builds the engine's specifications of sandboxes and containers, with the labels that identify them. Pure."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE

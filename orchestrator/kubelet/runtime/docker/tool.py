@@ -3,8 +3,6 @@
 The daemon may be an ordinary user, and the engine may be on another machine than the processes that the daemon sees.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Writes the files of an image to a directory. The engine does it, so owners are kept whoever runs the daemon."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reports the pods whose containers changed, by the engine's events and by periodic comparison."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -3,8 +3,6 @@
 The same files always give the same image ID, so daemons that share an engine may build an image at the same time.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """Finds the files of this machine that its programs need in order to run in a container. Blocking."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

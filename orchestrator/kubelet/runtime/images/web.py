@@ -4,8 +4,6 @@
 after half a second. After SIGTERM it serves for ``GRACE_SECONDS`` more, until load balancers have removed it.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import signal

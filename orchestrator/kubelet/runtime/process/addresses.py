@@ -1,7 +1,5 @@
 """Assigns each pod its own address, so that replicas can listen on the same port. Pure."""
 
-from __future__ import annotations
-
 import ipaddress
 
 LOOPBACK = ipaddress.IPv4Network("127.64.0.0/10")

@@ -6,8 +6,6 @@ removes a pod's namespace and interfaces with its last process. A pod also has i
 is masqueraded (``firewall``).
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import hashlib

@@ -1,7 +1,5 @@
 """The capabilities that a container's processes must not have, as numbers of the kernel. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 CAPABILITY_NAMES = (

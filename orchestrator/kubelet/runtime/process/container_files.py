@@ -3,8 +3,6 @@
 Paths in a container may lead into volumes, whose content the pod controls, so no symbolic link in them is followed.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import tempfile

@@ -1,7 +1,5 @@
 """Compares the reports of shims with ``/proc``, to notice a container whose exit its shim has not reported."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple

@@ -6,8 +6,6 @@ rules contain the name of the bridge, which identifies them. An ``allow`` functi
 place. Blocking: call it in a thread.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The host ports of the pods of one node: each is forwarded to the pod while its sandbox is ready."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Maps image names to programs of this machine: those that the user registered, and a few built-in ones."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads log files in the CRI format: ``<time> <stream> <F or P> <text>``, where P marks a partial line."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections import deque

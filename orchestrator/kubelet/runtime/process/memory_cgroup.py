@@ -1,7 +1,5 @@
 """The control group that limits the memory of one container. Blocking; runs in the shim and in the daemon."""
 
-from __future__ import annotations
-
 import errno
 import os
 import time

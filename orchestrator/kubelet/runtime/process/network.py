@@ -4,8 +4,6 @@ The runtime takes an address, starts the pod's shim with the command of the netw
 implementation in ``bridge`` gives each pod a network namespace and needs root.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from pathlib import Path
 from typing import Protocol

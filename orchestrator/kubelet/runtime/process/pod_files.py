@@ -1,7 +1,5 @@
 """Reads and writes the files of a pod, and starts and ends its shim. Blocking: call it in a thread."""
 
-from __future__ import annotations
-
 import fcntl
 import marshal
 import os

@@ -1,7 +1,5 @@
 """Reads the resource usage of sessions and the size of this machine from /proc. Blocking: call it in a thread."""
 
-from __future__ import annotations
-
 import mmap
 import os
 import platform

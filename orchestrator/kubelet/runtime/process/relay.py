@@ -1,7 +1,5 @@
 """Forwards TCP connections and UDP datagrams from a port of the node to a port of a pod."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

@@ -7,8 +7,6 @@ the machine's file system that ``isolation`` allows. Volumes are mounts or symbo
 also at their ``mountPath``.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import os

@@ -1,7 +1,5 @@
 """Exec and attach sessions. Each has its own connection to the shim."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path

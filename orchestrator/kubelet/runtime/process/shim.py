@@ -8,8 +8,6 @@ A frame is a marshalled tuple after its length in four bytes. Apart from its own
 and small modules: ``socket`` and ``json`` would take three times as long to load as the interpreter itself.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import marshal

@@ -1,7 +1,5 @@
 """The daemon's connection to the shim of one pod, for calls and for reports of changed container states."""
 
-from __future__ import annotations
-
 import asyncio
 import marshal
 import os

@@ -1,7 +1,5 @@
 """Writes the log file of one container, within its shim. May import only the modules that ``shim`` may import."""
 
-from __future__ import annotations
-
 import os
 import time
 

@@ -3,8 +3,6 @@
 May import only the modules that ``shim`` may import.
 """
 
-from __future__ import annotations
-
 import time
 
 from orchestrator.kubelet.runtime.process.memory_cgroup import MemoryCgroup

@@ -4,8 +4,6 @@ CPython's private modules behind the two halve the start of each pod's shim and 
 fallback.
 """
 
-from __future__ import annotations
-
 __all__ = ["accept_connection", "signal", "socket"]
 
 TYPE_CHECKING = False

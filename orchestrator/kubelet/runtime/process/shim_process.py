@@ -1,7 +1,5 @@
 """One program within a shim: its start, streams and end. May import only the modules that ``shim`` may import."""
 
-from __future__ import annotations
-
 import fcntl
 import marshal
 import os

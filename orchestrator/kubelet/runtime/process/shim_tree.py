@@ -1,7 +1,5 @@
 """Confines, finds and kills the descendants of a shim. May import only the modules that ``shim`` may import."""
 
-from __future__ import annotations
-
 import os
 import time
 

@@ -1,7 +1,5 @@
 """Turns the configuration of a container into the specification of a process, which the shim starts. Blocking."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

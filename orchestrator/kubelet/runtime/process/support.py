@@ -1,7 +1,5 @@
 """The fields of a pod spec that the process runtime supports."""
 
-from __future__ import annotations
-
 import msgspec
 
 from orchestrator.kubelet.support import CLAIM_FIELDS, RuntimeSupport

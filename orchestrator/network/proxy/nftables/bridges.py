@@ -6,8 +6,6 @@ its pods, together with hairpin mode; other bridges stay as they are.
 Blocking, but only for the time of a few small files.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 import subprocess

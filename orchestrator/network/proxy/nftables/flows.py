@@ -4,8 +4,6 @@ The kernel applies the rules only to the first packet of a flow. A client that k
 with an endpoint that is gone or that is on the wrong node, and a flow that began before the rules bypasses them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket

@@ -3,8 +3,6 @@
 A pod needs that to reach itself through a Service.
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 from collections.abc import Collection

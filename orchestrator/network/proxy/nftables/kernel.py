@@ -1,7 +1,5 @@
 """Loads rules into the kernel with libnftables, or with the ``nft`` program if the library is unavailable."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import shutil

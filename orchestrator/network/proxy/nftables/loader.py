@@ -1,7 +1,5 @@
 """The daemon's side of ``worker``: one process for all tables, started with the first rules."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from threading import Lock, Timer

@@ -1,7 +1,5 @@
 """The content of an nftables table, and the commands that turn one state into another. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 

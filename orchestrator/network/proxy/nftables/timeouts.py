@@ -1,7 +1,5 @@
 """Keeps half-closed TCP connections in the kernel's connection tracking for as long as kube-proxy does. Blocking."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from actors.log import Log

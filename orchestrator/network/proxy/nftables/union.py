@@ -1,7 +1,5 @@
 """A table as the union of many small rule sets, each of which can be replaced alone. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Mapping
 from typing import NamedTuple
 

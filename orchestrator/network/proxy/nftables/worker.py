@@ -6,8 +6,6 @@ text. A request contains commands; the reply contains the error, or is empty on 
 ``DRY_RUN`` are checked by the kernel, but have no effect.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 

@@ -1,7 +1,5 @@
 """The addresses that this machine's kubelets have given to pods. The statuses of the pods show them later. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Turns changes of policies and pods into changes of the table's fragments. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping
 
 from orchestrator.apimachinery.label_indexes import LabelIndex, SelectorIndex

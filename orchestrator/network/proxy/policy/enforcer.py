@@ -3,8 +3,6 @@
 The compiler of the rules is imported when the first policy appears.
 """
 
-from __future__ import annotations
-
 from collections import ChainMap
 from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Executes the rules of policies in the kernel."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.network.proxy.errors import CannotEnforceError, RulesError

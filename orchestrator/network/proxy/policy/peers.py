@@ -1,7 +1,5 @@
 """The pods and addresses of a policy rule's peers. Pure."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable, Iterator, Mapping
 from copy import copy

@@ -1,7 +1,5 @@
 """What the rules need to know of a pod. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from enum import IntEnum
 from typing import Any

@@ -1,7 +1,5 @@
 """Converts the ports of a NetworkPolicy rule to nftables match expressions. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from orchestrator.apimachinery.encoded import Object

@@ -3,8 +3,6 @@
 Static pods start even without an API server, unless this record shows that a policy may isolate them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from pathlib import Path
 

@@ -8,8 +8,6 @@ A pod's traffic with its own node passes other hooks and is always allowed. So i
 back to the same pod.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple

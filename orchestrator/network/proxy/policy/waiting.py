@@ -1,7 +1,5 @@
 """Which starting pods must wait while the kernel lacks the current rules. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from orchestrator.apimachinery.selectors import SelectorError, from_label_selector

@@ -1,7 +1,5 @@
 """The dataplane of asyncio forwarders, one per Service address and port. All traffic passes through the event loop."""
 
-from __future__ import annotations
-
 import random
 import socket
 from collections.abc import Callable, Mapping

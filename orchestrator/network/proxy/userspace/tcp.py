@@ -1,7 +1,5 @@
 """The TCP forwarder of one service port."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

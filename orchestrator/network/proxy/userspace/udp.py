@@ -3,8 +3,6 @@
 It keeps a session for each client address, to route the replies.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import OrderedDict

@@ -1,7 +1,5 @@
 """Chooses the container for which the command stands in, adjusts the setup to that, and notes what was assumed."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Does the work of cert-manager once for all runs: a Secret for each Certificate, and the webhooks' ``caBundle``."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 

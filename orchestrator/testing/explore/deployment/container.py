@@ -4,8 +4,6 @@ The manifest describes an image, but the command runs on the user's machine. The
 the code that runs nor the cluster.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

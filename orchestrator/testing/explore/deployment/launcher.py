@@ -1,7 +1,5 @@
 """Enters the namespaces of the container, and becomes the command. Runs as a script in a bare interpreter."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

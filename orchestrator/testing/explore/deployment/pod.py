@@ -1,7 +1,5 @@
 """Gives the command the environment, the volumes and the address of the Deployment's pod, with the kubelet's code."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

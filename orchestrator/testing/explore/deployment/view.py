@@ -1,7 +1,5 @@
 """Plans the files that the command sees: those of the machine, with the container's volumes at their mount paths."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterable, Sequence

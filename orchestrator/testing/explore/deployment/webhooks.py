@@ -1,7 +1,5 @@
 """Finds the admission and conversion webhooks of the setup, and the ports at which a pod serves them. Pure."""
 
-from __future__ import annotations
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.testing.explore.installation import Installation, format_key, get_namespace
 

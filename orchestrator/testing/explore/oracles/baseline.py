@@ -1,7 +1,5 @@
 """Judges a run without faults. A search that only compared runs would pass an operator that is always wrong."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from itertools import pairwise

@@ -3,8 +3,6 @@
 A count differs only if it does so both in the step and in total, because a fault may move an event to another step.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 

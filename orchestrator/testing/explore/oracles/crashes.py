@@ -1,7 +1,5 @@
 """Finds the crashes that an operator's framework has caught and logged, so that the process did not exit."""
 
-from __future__ import annotations
-
 import re
 
 CRASH = re.compile(

@@ -1,7 +1,5 @@
 """Turns objects into fields that are equal in two runs unless the operator has acted differently. Pure."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Compares the objects after a step with those of the good runs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from orchestrator.apimachinery.names import find_common_prefix

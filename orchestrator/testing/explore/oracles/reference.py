@@ -1,7 +1,5 @@
 """What the good runs, those without a fault, agree on."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections import Counter, defaultdict

@@ -3,8 +3,6 @@
 Two fields are equal or differ, and a value stays or changes in a step.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ Much may differ on purpose: an operator keeps data, records history, and cannot 
 therefore a note, unless a setting that the update has removed stays in an object of the operator.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Finds the pods that an upgrade of the operator has replaced, and the fields that caused it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from orchestrator.apimachinery.encoded import Object

@@ -1,7 +1,5 @@
 """A clock that runs in real time, as the operator does, and can skip the waits of the cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

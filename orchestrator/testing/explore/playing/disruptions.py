@@ -1,7 +1,5 @@
 """Plays the plans whose fault must not change the results of the scenario."""
 
-from __future__ import annotations
-
 import time
 from typing import assert_never
 

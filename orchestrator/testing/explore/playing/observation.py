@@ -1,7 +1,5 @@
 """Records what happens in the cluster of a run: the changes of the store, and the requests of the operator."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections import Counter, defaultdict

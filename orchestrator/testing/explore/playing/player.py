@@ -1,7 +1,5 @@
 """Plays single steps, waits for their end, and applies the oracles that hold after every step."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 

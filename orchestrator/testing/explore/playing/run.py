@@ -1,7 +1,5 @@
 """One run: plays the scenario with one plan in a new cluster, and decides the outcome."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """The HTTPS server of a run, which reports the operator's requests to the journal."""
 
-from __future__ import annotations
-
 import msgspec
 from aiohttp import web
 

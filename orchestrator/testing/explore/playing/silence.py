@@ -4,8 +4,6 @@ The operator's timers are invisible, so only silence shows that a step has ended
 nothing runs or waits for a processor.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 

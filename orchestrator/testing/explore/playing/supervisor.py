@@ -1,7 +1,5 @@
 """Runs the operator and the steps' commands, and checks on them whenever the run waits."""
 
-from __future__ import annotations
-
 import asyncio
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Plays the plans that depart from the scenario. Each has its own oracle, and ends the run."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager

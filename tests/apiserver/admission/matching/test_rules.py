@@ -1,7 +1,5 @@
 """Which requests the rules of a webhook cover."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Each check names what it refuses in the words of Kubernetes, and knows the releases in which it changed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The labels of a namespace decide which pods are refused, and for which users get a warning."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

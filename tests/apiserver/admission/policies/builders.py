@@ -1,7 +1,5 @@
 """Policies for tests, with their bindings."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from orchestrator.client.protocol import Response

@@ -1,7 +1,5 @@
 """Mutating policies change objects before they are validated."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Policies see the object that a subresource brings."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Validating policies refuse what their expressions do not allow."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncIterator
 from functools import partial

@@ -1,7 +1,5 @@
 """Webhooks are called for what their configuration selects, and their answers decide."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import socket

@@ -1,7 +1,5 @@
 """Where webhooks are served."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddress

@@ -1,7 +1,5 @@
 """Valid and invalid responses of a webhook, and the messages of its denials."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import orjson

@@ -1,7 +1,5 @@
 """A webhook server for tests: a real HTTPS server on loopback, and the configurations that name it."""
 
-from __future__ import annotations
-
 import asyncio
 import base64
 import datetime

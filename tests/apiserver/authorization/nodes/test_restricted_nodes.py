@@ -1,7 +1,5 @@
 """What a kubelet that connects over HTTPS may read and write."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Any
 

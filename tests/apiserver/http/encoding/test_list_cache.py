@@ -1,7 +1,5 @@
 """A repeated list returns the same as a fresh read."""
 
-from __future__ import annotations
-
 import json
 import random
 

@@ -1,7 +1,5 @@
 """``/metrics`` in the protobuf format of Prometheus, read with Google's parser."""
 
-from __future__ import annotations
-
 import io
 import struct
 from collections import defaultdict

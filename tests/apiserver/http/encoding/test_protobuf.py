@@ -1,7 +1,5 @@
 """Responses for clients that ask for protobuf."""
 
-from __future__ import annotations
-
 import struct
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Long responses are complete, and other tasks run while they are encoded."""
 
-from __future__ import annotations
-
 import asyncio
 import gzip
 from collections.abc import Callable

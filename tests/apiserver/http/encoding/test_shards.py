@@ -1,7 +1,5 @@
 """``shardSelector`` divides the objects of lists and watches."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Copies to and from a container, whose commands run in a directory of this machine."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """In place of pytest-kind, with which the tests of kr8s create a cluster: that of ``podium test``."""
 
-from __future__ import annotations
-
 import pytest
 
 

@@ -1,7 +1,5 @@
 """The cluster in ``KUBECONFIG``."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

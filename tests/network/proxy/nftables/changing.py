@@ -4,8 +4,6 @@ namespace.
 The listing of the table must equal that of a table that is loaded at once.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import random

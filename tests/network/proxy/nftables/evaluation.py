@@ -1,7 +1,5 @@
 """Evaluates the text of nftables rules for one packet, as far as Podium's rule sets use the language."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Executes the commands of ``build_diff_commands`` and ``build_replace_commands`` without a kernel."""
 
-from __future__ import annotations
-
 import re
 
 

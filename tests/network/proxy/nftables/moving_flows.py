@@ -4,8 +4,6 @@ Prints the endpoint that receives a datagram after each change. It must run in a
 rules also apply to programs of the machine, so local sockets can stand for pods.
 """
 
-from __future__ import annotations
-
 import asyncio
 import select
 import socket

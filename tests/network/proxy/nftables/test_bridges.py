@@ -1,7 +1,5 @@
 """Which interface leads to a pod."""
 
-from __future__ import annotations
-
 import pytest
 
 from orchestrator.network.proxy.nftables.bridges import find_interface, parse_routes

@@ -3,8 +3,6 @@
 They are in a network namespace of their own.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """UDP flows follow the rules of their Service, in a network namespace of their own."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A table in the kernel: what it loads, when a command fails, and after a killed daemon."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

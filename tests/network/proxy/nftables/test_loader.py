@@ -1,7 +1,5 @@
 """What the daemon learns from the process that loads its rules."""
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

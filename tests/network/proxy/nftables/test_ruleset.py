@@ -1,7 +1,5 @@
 """The commands that change a table lead to the same content as those that replace it."""
 
-from __future__ import annotations
-
 import random
 
 from orchestrator.network.proxy.nftables.ruleset import (

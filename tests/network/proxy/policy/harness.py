@@ -1,7 +1,5 @@
 """An enforcer of NetworkPolicies with an API server, and its pods and policies."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager

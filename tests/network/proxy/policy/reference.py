@@ -1,7 +1,5 @@
 """The semantics of NetworkPolicies by Kubernetes' documentation, as plain functions of API objects."""
 
-from __future__ import annotations
-
 import ipaddress
 from typing import Any
 

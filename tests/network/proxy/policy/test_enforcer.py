@@ -1,7 +1,5 @@
 """The enforcer with a recorded rule set, in virtual time."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

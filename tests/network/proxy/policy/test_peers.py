@@ -1,7 +1,5 @@
 """The networks that remain of an ``ipBlock``."""
 
-from __future__ import annotations
-
 from ipaddress import collapse_addresses, ip_network
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """The rules' verdict equals Kubernetes' semantics for every pair of pods and every port."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from itertools import product

@@ -5,8 +5,6 @@ number, three zeros, the length in four bytes, and the text. With a terminal the
 frames. A requested timestamp stands before every entry, also within a line.
 """
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ At the size limit, Podman replaces the file, and its API drops the lines that it
 holds the old file open can read it to the end first, as a kubelet does.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable

@@ -1,7 +1,5 @@
 """How far a followed log has been read, so that it can be requested again without repeating entries. Pure."""
 
-from __future__ import annotations
-
 import sys
 from datetime import datetime
 

@@ -1,7 +1,5 @@
 """Reads the log of a container from the engine."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator, Mapping

@@ -4,8 +4,6 @@ Docker adds its rules only when it starts or creates a network. Only rules that 
 a user may have turned them off. Blocking: call it in a thread.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

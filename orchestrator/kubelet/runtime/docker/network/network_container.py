@@ -5,8 +5,6 @@ bridge, and the container answers. It runs ``network/router/program.py`` with th
 daemon together with the pods, and the next daemon adopts it unless its program or its settings have changed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import hashlib
 import ipaddress

@@ -4,8 +4,6 @@ Docker's default network has the same range on every machine, and one IP family.
 the pods in it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ipaddress
 import socket

@@ -3,8 +3,6 @@
 There, Docker gives containers a resolver of its own, which would hide the pod's DNS settings. Blocking.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -12,8 +12,6 @@ It needs no file of the machine, and so runs under any confinement. It does this
 The listings have the bytes that ``llvm-mc`` assembles from the instructions beside them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 SANDBOX_IMAGE = "podium.dev/sandbox:1"

@@ -1,7 +1,5 @@
 """Gives sandboxes their routes to the router: new sandboxes at their start, and running ones through a helper."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """A system call that waits for the shim's answer, and access to the memory and descriptors of its caller."""
 
-from __future__ import annotations
-
 import ctypes
 import fcntl
 import os

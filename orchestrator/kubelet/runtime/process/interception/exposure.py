@@ -3,8 +3,6 @@
 Where the shim cannot intercept the calls of a container, it looks here for servers that other machines can reach.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -1,7 +1,5 @@
 """Builds and installs the seccomp filters of a container. See ``seccomp(2)`` and ``seccomp_unotify(2)``."""
 
-from __future__ import annotations
-
 import ctypes
 import errno
 import os

@@ -1,7 +1,5 @@
 """Connects the processes of a container to the shim, and passes each of their intercepted calls to its handler."""
 
-from __future__ import annotations
-
 import errno
 import os
 import select

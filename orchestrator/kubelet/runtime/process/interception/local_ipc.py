@@ -5,8 +5,6 @@ Unix sockets. So the shim keeps the pod's POSIX semaphores and shared memory in 
 connections to the Unix sockets of others.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 

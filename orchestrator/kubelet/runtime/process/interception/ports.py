@@ -6,8 +6,6 @@ can reach, it is moved back. A server that cannot be moved, because the kernel h
 an address of the machine, stays where it is and admits only clients of this machine.
 """
 
-from __future__ import annotations
-
 from orchestrator.kubelet.runtime.process.interception.calls import Call, try_call
 from orchestrator.kubelet.runtime.process.interception.sockets import (
     ANY,

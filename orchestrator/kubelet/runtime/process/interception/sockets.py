@@ -1,7 +1,5 @@
 """The IP socket to which a waiting call refers, and the addresses in such calls."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

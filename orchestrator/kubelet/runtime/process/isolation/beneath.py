@@ -4,8 +4,6 @@ A pod can put links into its volumes. Whoever followed such a link outside of th
 on the pod's behalf.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -1,7 +1,5 @@
 """Finds out which means of confinement this machine offers to the daemon's user."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

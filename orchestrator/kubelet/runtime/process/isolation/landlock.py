@@ -3,8 +3,6 @@
 See ``Documentation/userspace-api/landlock.rst`` of the kernel.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import struct

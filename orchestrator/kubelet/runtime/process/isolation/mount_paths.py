@@ -7,8 +7,6 @@ directory is mounted. An overlay would also keep the container's writes to the s
 The plan uses only operations that the shims of the previous release know, because those shims still restart containers.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -5,8 +5,6 @@ mapped, a user namespace. The shim holds descriptors of these two, so that the c
 the same namespaces in the same way.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 

@@ -4,8 +4,6 @@ No confined pod sees the data directory or other pods. A strictly confined pod a
 directories, cannot change them, and has no rights of root on the machine if the kernel can map its IDs.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 Blocking. Only the administrator's ``images`` make files visible, never the command of a pod.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Collection, Iterator, Sequence

@@ -4,8 +4,6 @@ The root is a new tmpfs, into which parts of the machine's file system are mount
 detached, so that no path leads back to it.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import stat

@@ -1,7 +1,5 @@
 """The system calls for confinement. Runs in the shim. Failures raise ``OSError``."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import struct

@@ -1,7 +1,5 @@
 """Plans which files a container sees: as mounts for ``rootfs``, or as rules for ``landlock``. Blocking."""
 
-from __future__ import annotations
-
 import os
 import pwd
 import stat
