@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.e2e.binaries import skip_unavailable
 
-RELEASES = ("accc0bcf", "b3de7e72", "7b8cd725", "2a87e8c4", "5d350f43", "f8f20230", "0a04c6a9", "1f2faf91")
+RELEASES = ("accc0bcf", "b3de7e72", "7b8cd725", "2a87e8c4", "5d350f43", "f8f20230", "0a04c6a9", "1f2faf91", "629cf431")
 CURRENT_TREE = Path(__file__).parents[2]
 TIMEOUT_SECONDS = 120
 
