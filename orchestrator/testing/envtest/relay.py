@@ -66,22 +66,40 @@ def listen_for_servers(port: int) -> socket:
     return listener
 
 
-def request_server(socket_path: str, message: bytes, descriptors: list[int]) -> socket:
-    """Ask for a server, which gets the file descriptors ``descriptors``. Returns the connection to it."""
+def connect_unix(path: str) -> socket:
     link = socket(AF_UNIX, SOCK_STREAM)
-    link.connect(socket_path)
+    try:
+        link.connect(path)
+    except OSError:
+        link.close()
+        raise
+    return link
+
+
+def wait_for_etcd(url: str) -> socket:
+    """Connect to an etcd that may still be starting. Its socket's file exists before the socket listens."""
+    for _ in range(ETCD_POLLS):
+        try:
+            return connect_unix(f"etcd-{parse_address(url)[1]}")
+        except FileNotFoundError, ConnectionRefusedError:
+            select.select([], [], [], POLL_SECONDS)
+    raise ValueError(f"no etcd of `podium test` answers at {url}")
+
+
+def request_server(link: socket, message: bytes, descriptors: list[int]) -> None:
+    """Ask for a server, which gets the file descriptors ``descriptors`` and the other end of ``link``."""
     numbers = b"".join(number.to_bytes(4, sys.byteorder) for number in descriptors)
     link.sendmsg([len(message).to_bytes(4, "big")], [(SOL_SOCKET, SCM_RIGHTS, numbers)])
     link.sendall(message)
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda received, frame: link.shutdown(SHUT_WR))
-    return link
 
 
 def run_etcd(arguments: list[str], message: bytes) -> socket:
     host, port = parse_address(read_flag(arguments, "listen-client-urls", "http://localhost:2379"))
     clients, servers = listen_tcp(host, port), listen_for_servers(port)
-    link = request_server(FORK_SERVER_SOCKET, message, [1, 2, servers.fileno()])
+    link = connect_unix(FORK_SERVER_SOCKET)
+    request_server(link, message, [1, 2, servers.fileno()])
     servers.close()
     while clients in (ready := select.select([link, clients], [], [])[0]):
         if link in ready:
@@ -95,17 +113,10 @@ def run_etcd(arguments: list[str], message: bytes) -> socket:
 
 
 def run_apiserver(arguments: list[str], message: bytes) -> socket:
-    url = read_flag(arguments, "etcd-servers", "http://localhost:2379")
-    socket_path = f"etcd-{parse_address(url)[1]}"
-    for _ in range(ETCD_POLLS):
-        if os.path.exists(socket_path):
-            break
-        select.select([], [], [], POLL_SECONDS)
-    else:
-        raise ValueError(f"no etcd of `podium test` answers at {url}")
     secure = int(read_flag(arguments, "secure-port", "6443"))
     listener = listen_tcp(read_flag(arguments, "bind-address", "127.0.0.1"), secure)
-    link = request_server(socket_path, message, [1, 2, listener.fileno()])
+    link = wait_for_etcd(read_flag(arguments, "etcd-servers", "http://localhost:2379"))
+    request_server(link, message, [1, 2, listener.fileno()])
     listener.close()
     return link
 

@@ -3,15 +3,14 @@
 import datetime
 import json
 import os
-import signal
 import socket
 import ssl
 import subprocess
 import sys
 import urllib.request
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 from urllib.error import URLError
 
@@ -19,6 +18,7 @@ import pytest
 
 from orchestrator.cluster.host.ports import find_free_ports
 from orchestrator.pki import certificates
+from orchestrator.testing.envtest import relay
 from tests.support.polling import block_until
 
 pytestmark = pytest.mark.slow
@@ -188,25 +188,20 @@ def test_a_server_creates_keys_and_waits_for_its_etcd(made: EnvtestEnvironment) 
     server = made.start(
         "kube-apiserver", f"--etcd-servers={made.etcd_url}", f"--secure-port={made.port}", "--cert-dir=."
     )
-    block_until(lambda: not made.folder.samefile(f"/proc/{server.pid}/cwd"), description="the wait for etcd")
-    server.send_signal(signal.SIGSTOP)  # The next test has the moment in which etcd does not listen yet.
     made.start_etcd()
-    server.send_signal(signal.SIGCONT)
     made.context = ssl._create_unverified_context()
     assert made.ask("/healthz") == b"ok"
     assert (made.folder / "apiserver.key").exists()
     assert terminate(server) == (0, "")
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="the relay waits only for the socket's file")
-def test_a_server_waits_for_an_etcd_that_does_not_listen_yet(made: EnvtestEnvironment) -> None:
-    """envtest itself starts an API server only after its etcd is healthy."""
-    server = made.start_server()
-    block_until(lambda: not made.folder.samefile(f"/proc/{server.pid}/cwd"), description="the wait for etcd")
-    with socket.socket(socket.AF_UNIX) as bound, suppress(subprocess.TimeoutExpired):
-        bound.bind(f"/proc/{server.pid}/cwd/etcd-{made.etcd_url.rpartition(':')[2]}")
-        server.wait(timeout=5)
-    assert server.returncode is None, server.communicate()[1]
+def test_a_server_waits_for_an_etcd_that_does_not_listen_yet(tmp_path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    with socket.socket(socket.AF_UNIX) as etcd:
+        etcd.bind("etcd-2379")
+        monkeypatch.setattr(relay, "select", SimpleNamespace(select=lambda *pause: etcd.listen()))
+        with relay.wait_for_etcd("http://localhost:2379") as link:
+            assert link.getpeername() == "etcd-2379"
 
 
 @pytest.mark.parametrize(
