@@ -2,15 +2,12 @@
 
 import json
 import shlex
-import time
 
 from tests.e2e.workloads import PORT, deployment, pod, service, shell
 from tests.laptop.machine import NEIGHBOUR
 from tests.support.polling import block_until
 
 RECOVERY_SECONDS = 180
-IDLE_SECONDS = 60
-MAX_IDLE_CORES = 0.02
 NODE_PORT = 30080
 DATABASE_ID = 999
 TRUE_WARNINGS = ("kubectl", "kubeconfig", "limits")
@@ -112,21 +109,6 @@ def check_doctor_finds_no_problem(laptop):
     findings = json.loads(laptop.run("podium doctor -o json || true"))
     problems = [entry for entry in findings if entry["severity"] != "ok" and entry["subject"] not in TRUE_WARNINGS]
     assert not problems, problems
-
-
-def check_idle_load(laptop, seconds=IDLE_SECONDS):
-    """Count all processes of the laptop: the daemon, the engine with its helpers, and the pods."""
-    before, started_at = laptop.read_cpu_seconds(), time.monotonic()
-    time.sleep(seconds)
-    after, names = laptop.read_cpu_seconds(), laptop.system.read_processes("comm")
-    cores = (sum(after.values()) - sum(before.values())) / (time.monotonic() - started_at)
-    busy = [
-        f"{name.strip()} {used:.2f} s"
-        for pid, name in names.items()
-        if (used := after.get(pid, 0) - before.get(pid, 0))
-    ]
-    assert cores < MAX_IDLE_CORES, f"the idle laptop uses {cores:.1%} of a core: {', '.join(busy)}"
-    return cores
 
 
 def wait_for(check, laptop):

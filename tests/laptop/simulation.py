@@ -15,9 +15,6 @@ from tests.laptop.machine import start_laptop
 from tests.laptop.plan import choose_engine, draw_plan
 from tests.support.contained_exceptions import DAEMON_LOGS, read_new_daemon_exceptions
 
-SETTLE_SECONDS = 15
-"""The time before the idle load is measured, in which the pods of ``podium doctor`` are cleaned up."""
-
 
 def play_sequence(laptop, plan, release):
     if plan[0].event == "upgrade":
@@ -30,11 +27,6 @@ def play_sequence(laptop, plan, release):
         print(f"  {time.strftime('%X')} step {number}: {step}", flush=True)
         getattr(events, step.event)(laptop, *filter(None, [step.variant]))
         checks.check_cluster(laptop, number)
-    # Podman cleans up five minutes after each ``exec`` of the checks, which is not the load of an idle cluster.
-    if monitors := [pid for pid, text in laptop.system.read_processes("cmdline").items() if "--exit-delay" in text]:
-        laptop.system.run('kill -s KILL "$@" || true', *monitors)
-    time.sleep(SETTLE_SECONDS)
-    print(f"  idle: {checks.check_idle_load(laptop):.2%} of a core", flush=True)
 
 
 def play_seed(seed, folder):

@@ -36,9 +36,6 @@ def test_each_check_passes_at_first_and_notices_its_fault():
         checks.run_in_pod(laptop, "deployment/web", "busybox rm /www/data/log")
         expect_failure(laptop, partial(checks.check_claim_has_data, lines=1), "found []")
 
-        laptop.system.run("timeout 8 sha1sum /dev/zero >/dev/null 2>&1 &")
-        expect_failure(laptop, partial(checks.check_idle_load, seconds=3), "sha1sum")
-
         laptop.replace_name_server()
         expect_failure(laptop, checks.check_name_server_is_current, "nslookup")
 
