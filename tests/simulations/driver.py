@@ -1,9 +1,8 @@
 """Runs the seeds of one simulation up to the first failure, and prints the verdict."""
 
-import hashlib
 import json
 import math
-import sys
+import platform
 import time
 from collections import Counter
 from contextlib import closing
@@ -13,17 +12,19 @@ from pathlib import Path
 
 from tests.simulations.catalog import Simulation
 from tests.simulations.workers import run_seeds
-from tools.runner.inputs import hash_files
+from tools.runner.history import find_clean_commit
 
 PROGRESS_SECONDS = 30
 LONG_RUN_SEEDS = 500
 """A run with this many seeds must include every required event."""
 
 
-def locate_progress(root: Path, simulation: Simulation, seeds: range) -> Path:
-    """Return the file for the progress of a run. Its name changes with the seeds, the working tree and Python."""
-    key = hashlib.sha256(f"{seeds} {hash_files(root)} {sys.version}".encode()).hexdigest()[:16]
-    return root / ".cache" / "simulations" / f"{simulation.name}-{key}.json"
+def locate_progress(root: Path, simulation: Simulation, seeds: range) -> Path | None:
+    """Return the file for the progress of a run, or None if the working tree differs from its commit."""
+    if (commit := find_clean_commit(root)) is None:
+        return None
+    name = f"{simulation.name}-{seeds.start}-{seeds.stop}-{commit}-{platform.python_version()}.json"
+    return root / ".cache" / "simulations" / name
 
 
 def run_simulation(

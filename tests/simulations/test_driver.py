@@ -52,8 +52,12 @@ def test_only_an_unfinished_run_is_continued(tmp_path, capsys):
 def test_progress_belongs_to_the_code_and_the_seeds(tmp_path):
     subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
     (tmp_path / "code.py").write_text("limit = 1")
+    commit = "git add . && git -c user.name=Test -c user.email=test@example.com commit --quiet --message Code"
+    subprocess.run(commit, shell=True, cwd=tmp_path, check=True)
     path = locate_progress(tmp_path, SAMPLE, range(5))
     assert locate_progress(tmp_path, SAMPLE, range(5)) == path
     assert locate_progress(tmp_path, SAMPLE, range(1, 6)) != path
     (tmp_path / "code.py").write_text("limit = 2")
+    assert locate_progress(tmp_path, SAMPLE, range(5)) is None
+    subprocess.run(commit, shell=True, cwd=tmp_path, check=True)
     assert locate_progress(tmp_path, SAMPLE, range(5)) != path

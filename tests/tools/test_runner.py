@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.runner.command import main
+from tools.runner.command import TEST_SELECTORS, main
 from tools.runner.step import Step
 
 pytestmark = pytest.mark.slow
@@ -27,6 +27,9 @@ def run(tmp_path, monkeypatch, capsys):
     monkeypatch.setenv("CI", "true")
     subprocess.run(["git", "init", "-q"], check=True)
     Path(".gitignore").write_text(".cache\n*.out\n")
+    for name in [name for name in os.environ if name.startswith(TEST_SELECTORS)]:
+        monkeypatch.delenv(name)
+    commit_file("first.py")
     handlers = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
 
     def run_steps(*steps, suite=None, arguments=()):
@@ -79,17 +82,16 @@ def test_the_longest_steps_start_first_and_the_shards_are_balanced(run):
     assert read_runs()[6:] == list("bda")
 
 
-def test_the_durations_are_updated_from_the_passes_and_are_no_input(run):
+def test_the_durations_are_updated_from_the_passes(run):
     Path(".ci").mkdir()
     Path(".ci/durations.json").write_text('{"a.1": 9000, "failing": 7, "removed": 8}')
+    commit_file("source.py")
     steps = counting_step("a.1"), counting_step("failing", "false")
     run(*steps)
     assert run(*steps, arguments=["--update-durations"])[0] == 0
     durations = json.loads(Path(".ci/durations.json").read_text())
     assert 0 < durations.pop("a.1") < 9000
     assert durations == {"failing": 7}
-    run(*steps)
-    assert read_runs() == ["a.1", "failing", "failing"]
 
 
 def test_a_hanging_step_fails_and_its_process_group_is_killed(run):
@@ -142,35 +144,53 @@ def commit_file(name):
     return subprocess.check_output(["git", "rev-parse", "HEAD"], text=True).strip()
 
 
+def build_release_steps():
+    return [
+        replace(counting_step("unit"), suite="ci"),
+        replace(counting_step("store", "[ ! -e broken.out ]"), blocks_release=True, area=("store",)),
+        replace(counting_step("page"), blocks_release=True, area=("page",)),
+        counting_step("search", "false"),
+    ]
+
+
 @pytest.mark.parametrize(
     ("edited", "repeated"),
     [
-        ("tests/test_a.py", ["a"]),
-        ("docs/page.md", ["manual"]),
-        ("bench/tables/start.json", ["manual"]),
-        ("tests/helper.py", ["a", "b", "manual"]),
-        ("product.py", ["a", "b", "manual"]),
-        ("requirements.lock", ["a", "b", "manual"]),
+        ("LICENSE", ["unit"]),
+        ("store/log.py", ["unit", "store"]),
+        ("requirements.lock", ["unit", "store", "page"]),
+        ("orchestrator/version.py", ["unit", "store", "page"]),
+        ("orchestrator/store/raft/node.py", ["unit", "store", "page"]),
+        ("tests/policy/wire_format.txt", ["unit", "store", "page"]),
     ],
 )
-def test_the_release_check_runs_only_the_steps_whose_inputs_have_no_pass(run, edited, repeated):
-    steps = [
-        replace(counting_step("a"), suite="ci", tests=("tests/test_a.py",), reads_prose=False),
-        replace(counting_step("b"), suite="ci", tests=("tests/test_b.py",), reads_prose=False),
-        replace(counting_step("manual"), tests=(), blocks_release=True),
-        counting_step("search", "false"),
-    ]
-    commit_file("first.py")
+def test_a_fix_repeats_ci_and_the_steps_of_its_area_unless_it_makes_a_new_candidate(run, edited, repeated):
+    steps, candidate = build_release_steps(), commit_file("source.py")
     assert run(*steps, suite="ci")[0] == 0
-    assert re.findall(r"(\w+) +missing", run(*steps, suite="release", arguments=["--list"])[1]) == ["manual"]
+    assert re.findall(r"(\w+) +missing", run(*steps, suite="release", arguments=["--list"])[1]) == ["store", "page"]
     assert run(*steps, suite="release")[0] == 0
-    assert read_runs() == ["a", "b", "manual"]
-    commit = commit_file(edited)
+    assert read_runs() == ["unit", "store", "page"]
+    commit_file(edited)
+    commit = commit_file("README.md")
     status, output = run(*steps, suite="release")
     assert status == 0
     assert f"Commit {commit} has passed the release check" in output
     assert read_runs()[3:] == repeated
-    assert "release check" not in run(*steps, suite="release", arguments=["a"])[1]
+    summary = dict(re.findall(r"^(\w+) +passed +\d+ +(\w{8})$", output, re.MULTILINE))
+    assert summary == {name: (commit if name in repeated else candidate)[:8] for name in ("unit", "store", "page")}
+    assert "release check" not in run(*steps, suite="release", arguments=["unit"])[1]
+
+
+def test_a_fix_repeats_a_step_that_has_failed_since_its_last_pass(run):
+    steps = build_release_steps()
+    assert run(*steps, suite="release")[0] == 0
+    commit_file("bug.py")
+    Path("broken.out").touch()
+    assert run(*steps, suite="release", arguments=["--restart", "store"])[0] == 1
+    commit_file("fix.py")
+    Path("broken.out").unlink()
+    assert run(*steps, suite="release")[0] == 0
+    assert read_runs()[4:] == ["unit", "store"]
 
 
 def test_only_a_pass_in_ci_counts_for_a_release(run, monkeypatch):
@@ -182,12 +202,13 @@ def test_only_a_pass_in_ci_counts_for_a_release(run, monkeypatch):
     assert read_runs() == ["a", "false", "a", "true"]
 
 
-def test_another_command_or_selection_of_tests_has_its_own_result(run, monkeypatch):
+def test_a_selection_of_tests_is_no_pass_of_the_step(run, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setenv("PYTEST_ADDOPTS", "-k few")
+        run(counting_step("a"))
+        assert "Unset the variables" in run(counting_step("a"), suite="release")[1]
     run(counting_step("a"))
-    run(counting_step("a", "true other"))
-    monkeypatch.setenv("PYTEST_ADDOPTS", "-k few")
-    run(counting_step("a"))
-    assert len(read_runs()) == 3
+    assert len(read_runs()) == 2
 
 
 def test_the_results_can_be_copied_to_another_checkout(run, tmp_path_factory, monkeypatch):
@@ -209,14 +230,15 @@ def test_a_group_of_files_resumes_with_the_files_that_did_not_pass(run, monkeypa
         Path(f"test_{name}.py").write_text(
             f"import os, pytest\ndef test(): os.system('echo {name} >>runs.out'); {check}"
         )
+    commit_file("source.py")
     step = Step("group", "full", "python -m tests.support.resume '' test_b.py test_a.py")
     assert run(step)[0] == 1
     Path("fixed.out").touch()
-    assert re.search(r"group +passed +\d+ +2\n", run(step)[1])
+    assert re.search(r"group +passed +\d+ +2 ", run(step)[1])
     assert read_runs() == ["b", "a", "b"]
     assert run(step, arguments=["--restart"])[0] == 0
     assert read_runs()[3:] == ["b", "a"]
-    assert re.search(r"not run .* skipped in test_c.py", run(replace(step, command=f"{step.command} test_c.py"))[1])
+    assert re.search(r"not run .* skipped in test_c.py", run(Step("other", "full", f"{step.command} test_c.py"))[1])
 
 
 def test_the_release_check_runs_four_of_its_own_steps_at_a_time(run):
@@ -254,11 +276,20 @@ def test_a_passed_step_runs_again_only_after_a_change_or_with_restart(run):
     run(step)
     run(step)
     assert len(read_runs()) == 1
-    Path("source.py").write_text("changed = True")
+    commit_file("source.py")
     run(step)
     assert len(read_runs()) == 2
     run(step, arguments=["--restart"])
     assert len(read_runs()) == 3
+
+
+def test_a_working_tree_with_changes_neither_uses_nor_stores_a_pass(run):
+    run(counting_step("a"))
+    Path("source.py").touch()
+    run(counting_step("a"), counting_step("b"))
+    Path("source.py").unlink()
+    run(counting_step("a"), counting_step("b"))
+    assert read_runs() == ["a", "a", "b", "b"]
 
 
 def test_concurrent_runs_keep_the_results_of_each_other(run):

@@ -4,10 +4,8 @@ import fnmatch
 import re
 from pathlib import Path
 
-import pytest
-
-from tools.runner.inputs import is_input
-from tools.runner.table import NIGHTLY, READS_PROSE, STEPS, split_tests
+from tools.runner.command import NEW_CANDIDATE
+from tools.runner.table import NIGHTLY, STEPS, split_tests
 
 ROOT = Path(__file__).parents[2]
 COMMANDS = "\n".join(step.command for step in STEPS)
@@ -47,31 +45,19 @@ def test_only_test_modules_use_the_nightly_mark():
     assert find_helpers(r"mark\.nightly") == set()
 
 
-def test_the_table_knows_each_helper_that_reads_prose():
-    """``READS_PROSE`` must match the import of such a helper."""
-    only_naming_prose = {"compatibility/names.py", "compatibility/tree.py", "conformance/__main__.py"}
-    readers = {"actors/durable/guide_bank.py", "docs/pages.py", "e2e/documented_commands.py"}
-    assert find_helpers(READS_PROSE) - only_naming_prose == readers
-
-
 def test_each_group_of_nightly_files_is_a_step():
-    assert all(step.tests for step in NIGHTLY.values())
+    assert all(".py" in step.command for step in NIGHTLY.values())
     assert {step.name for step in NIGHTLY.values()} <= {step.name for step in STEPS}
 
 
-ALWAYS = {"check", "docs", "unit", "unit-medium", "python-3.15", "last-release", "slow-manual", "e2e-manual"}
+def test_every_path_that_makes_a_release_repeat_a_step_exists():
+    paths = {*NEW_CANDIDATE, *(path for step in STEPS for path in step.area)} - {"."}
+    assert [path for path in paths if not any(ROOT.glob(path))] == []
 
 
-@pytest.mark.parametrize(
-    ("edited", "repeated"),
-    [
-        ("docs/guides/actors.md", ALWAYS),
-        ("tests/store/test_etcd.py", {*ALWAYS, "slow-store", "slow-other", "e2e-packages"}),
-        ("orchestrator/controllers/__init__.py", {step.name for step in STEPS if step.suite == "ci"}),
-    ],
-)
-def test_an_edit_repeats_the_steps_that_read_the_file(edited, repeated):
-    assert {step.name for step in STEPS if step.suite == "ci" and is_input(edited, step)} == repeated
+def test_any_fix_repeats_ci_and_the_wheels_and_no_other_long_step():
+    always = {step.name for step in STEPS if step.belongs_to("release") and step.area == (".",)}
+    assert always == {step.name for step in STEPS if step.suite == "ci"} | {"wheels", "conformance-programs"}
 
 
 def test_a_suite_runs_every_listed_make_target():

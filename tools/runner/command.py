@@ -6,15 +6,20 @@ import shutil
 import signal
 from collections import Counter
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from tools.runner.execution import Executor
-from tools.runner.inputs import find_clean_commit, hash_files, hash_inputs
-from tools.runner.results import RESULTS, divide_steps, load_result, locate_results, store_result, update_durations
-from tools.runner.step import Result, Step
+from tools.runner.history import find_clean_commit, list_commits_since_change
+from tools.runner.results import RESULTS, divide_steps, load_pass, locate_results, store_result, update_durations
+from tools.runner.step import Result, Step, Suite
 
 RELEASE_LANES = 4
 """The lanes for the steps that a release adds to CI. While one step waits for a cluster, another can use its core."""
+NEW_CANDIDATE = ("orchestrator/version.py", "tests/policy/wire_format.txt", "orchestrator/store/raft", "*.lock")
+"""A change of the version, a stored format, Raft or a lock file makes a new release candidate."""
+TEST_SELECTORS = ("PYTEST_ADDOPTS", "E2E_", "SWEEP_")
+"""The prefixes of the environment variables with which a step runs other tests than its own."""
 
 
 def main(table: Sequence[Step], arguments: Sequence[str]) -> int:
@@ -25,21 +30,28 @@ def main(table: Sequence[Step], arguments: Sequence[str]) -> int:
         return 0
     if options.suite == "release":
         os.environ["CI"] = "true"
-    file_hashes = hash_files(Path.cwd())
-    keys = {step: hash_inputs(step, file_hashes) for step in steps}
+    is_selection = any(name.startswith(TEST_SELECTORS) for name in os.environ)
+    commit = None if is_selection else find_clean_commit(Path.cwd())
+    passes = _find_passes(steps, commit, options.suite) if commit and (options.list or not options.restart) else {}
     if options.list:
-        for step, key in keys.items():
-            print(f"{step.name:<24} {'passed' if load_result(step, key) else 'missing':<8} {step.command}")
+        for step in steps:
+            state = f"passed {passes[step.name].commit[:8]}" if step.name in passes else "missing"
+            print(f"{step.name:<24} {state:<16} {step.command}")
         return 0
     is_release_check = options.suite == "release" and not options.names and options.shard == (1, 1)
-    commit = find_clean_commit(Path.cwd()) if is_release_check else None
+    if is_release_check and is_selection:
+        print(f"The release check runs all tests. Unset the variables that begin with {', '.join(TEST_SELECTORS)}.")
+        return 1
     if is_release_check and commit is None:
         print("The release check runs on a commit. Commit or remove the changes that `git status` lists.")
         return 1
     executor = Executor(Path.cwd(), RESULTS.parent.resolve() / options.suite)
     for signal_number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(signal_number, lambda *_: executor.stop("interrupted"))
-    results = _run_missing_steps(executor, keys, options)
+    missing = [step for step in steps if step.name not in passes]
+    print(f"Logs are in {executor.output}\n{len(missing)} steps to run, {len(passes)} passed earlier", flush=True)
+    known = passes | _run_steps(executor, missing, commit, options)
+    results = {step.name: known.get(step.name) or Result("not run", reason=executor.stop_reason) for step in steps}
     for step in (step for step in steps if results[step.name].outcome == "failed"):
         print(f"\n== {step.name} failed: {step.command}\n{executor.log_path(step).read_text(errors='replace')}")
     print(f"\n{_format_table(results)}")
@@ -58,8 +70,8 @@ def _parse_arguments(table: Sequence[Step], arguments: Sequence[str]) -> tuple[a
     parser = argparse.ArgumentParser(prog="python -m tools.runner", description="Run a suite of steps on two cores.")
     parser.add_argument("suite", choices=["ci", "release", "full"])
     parser.add_argument("names", nargs="*", help="run only these steps, of any suite; `slow` selects all `slow-*`")
-    parser.add_argument("--list", action="store_true", help="print the steps, and whether their inputs have passed")
-    parser.add_argument("--restart", action="store_true", help="also run the steps whose inputs have passed")
+    parser.add_argument("--list", action="store_true", help="print the steps, and whether they have passed")
+    parser.add_argument("--restart", action="store_true", help="also run the steps that have passed")
     parser.add_argument("--shard", type=_parse_shard, default=(1, 1), metavar="N/COUNT", help="run one machine's share")
     parser.add_argument("--update-durations", action="store_true", help="write the latest passes' durations to .ci/")
     options = parser.parse_intermixed_args(arguments)
@@ -83,40 +95,53 @@ def _select_steps(table: Sequence[Step], name: str) -> list[Step]:
     return [step for step in table if step.name == name] or [step for step in table if step.name.startswith(f"{name}-")]
 
 
-def _run_missing_steps(executor: Executor, keys: dict[Step, str], options: argparse.Namespace) -> dict[str, Result]:
-    """Run the steps whose inputs, hashed in ``keys``, have no pass. Return a result for every step."""
-    results = {step: result for step in keys if not options.restart and (result := load_result(step, keys[step]))}
-    progress = {step: locate_results(step, keys[step])[0].with_suffix("") for step in keys if step not in results}
+def _find_passes(steps: Sequence[Step], commit: str, suite: Suite) -> dict[str, Result]:
+    """Return the passes that count for the current commit. A release keeps those of its candidate's earlier commits."""
+    passes = {}
+    for step in steps:
+        commits = list_commits_since_change(Path.cwd(), NEW_CANDIDATE + step.area) if suite == "release" else [commit]
+        if result := load_pass(step, commits):
+            passes[step.name] = result
+    return passes
+
+
+def _run_steps(
+    executor: Executor, steps: Sequence[Step], commit: str | None, options: argparse.Namespace
+) -> dict[str, Result]:
+    """Run the steps until the executor stops. Results are stored while the working tree is that of ``commit``."""
+    results = {}
     executor.output.mkdir(parents=True, exist_ok=True)
-    print(f"Logs are in {executor.output}\n{len(progress)} steps to run, {len(results)} passed earlier", flush=True)
 
     def run_step(step: Step) -> None:
+        progress = locate_results(step, commit or str(os.getpid()))[0].with_suffix("").resolve()
         if options.restart:
-            shutil.rmtree(progress[step], ignore_errors=True)
-        results[step] = result = executor.run_step(step, progress[step].resolve())
-        is_current = hash_inputs(step, hash_files(executor.root)) == keys[step]  # Otherwise it tested other files.
-        if is_current:
-            store_result(step, keys[step], result)
-        if result.outcome == "passed" or not is_current:
-            shutil.rmtree(progress[step], ignore_errors=True)
+            shutil.rmtree(progress, ignore_errors=True)
+        result = executor.run_step(step, progress)
+        if commit and find_clean_commit(executor.root) == commit:
+            result = replace(result, commit=commit)
+            if result.outcome != "not run":
+                store_result(step, result)
+        if result.outcome == "passed" or not result.commit:
+            shutil.rmtree(progress, ignore_errors=True)
+        results[step.name] = result
         print(f"{_format_row(step.name, result)}\n", end="", flush=True)
         if step.is_gate and result.outcome != "passed":
             executor.stop(f"{step.name} failed")
 
-    later = [step for step in progress if options.suite == "release" and step.suite != "ci" and not step.is_gate]
-    executor.run_lanes([step for step in progress if step not in later], run_step)
+    later = [step for step in steps if options.suite == "release" and step.suite != "ci" and not step.is_gate]
+    executor.run_lanes([step for step in steps if step not in later], run_step)
     executor.run_lanes(later, run_step, RELEASE_LANES)
-    return {step.name: results.get(step) or Result("not run", reason=executor.stop_reason) for step in keys}
+    return results
 
 
 def _format_row(name: str, result: Result) -> str:
-    test_count = result.test_count or ""
-    return f"{name:<24} {result.outcome:<8} {result.seconds:>7.0f} {test_count:>6}  {result.reason}".rstrip()
+    figures = f"{result.seconds:>7.0f} {result.test_count or '':>6}"
+    return f"{name:<24} {result.outcome:<8} {figures}  {result.commit[:8]:<8}  {result.reason}".rstrip()
 
 
 def _format_table(results: Mapping[str, Result]) -> str:
     """Format a row for each step and for each reason to skip tests, followed by the totals of the steps."""
-    lines = [f"{'step':<24} {'result':<8} {'seconds':>7} {'tests':>6}  reason"]
+    lines = [f"{'step':<24} {'result':<8} {'seconds':>7} {'tests':>6}  {'commit':<8}  reason"]
     for name, result in results.items():
         lines.append(_format_row(name, result))
         lines += [f"{'':<24} {'skipped':<16} {count:>6}  {reason}" for reason, count in sorted(result.skips.items())]

@@ -1,4 +1,4 @@
-"""Stores each pass in a file named after the step's inputs, so that suites, runs and machines can share the files."""
+"""Stores each result in a file named after its step and commit, so that suites, runs and machines can share them."""
 
 import json
 import math
@@ -14,26 +14,24 @@ DURATIONS = Path(".ci/durations.json")
 """The committed durations, by which steps are ordered and divided between machines."""
 
 
-def locate_results(step: Step, key: str) -> list[Path]:
-    """The files that count as a pass, this run's own first. With ``CI=true``, only another such run counts."""
+def locate_results(step: Step, commit: str) -> list[Path]:
+    """The files whose result counts, this run's own first. With ``CI=true``, only another such run counts."""
     modes = ["ci"] if os.environ.get("CI") == "true" else ["local", "ci"]
-    return [RESULTS / f"{step.name}.{key}.{mode}.json" for mode in modes]
+    return [RESULTS / f"{step.name}.{commit}.{mode}.json" for mode in modes]
 
 
-def load_result(step: Step, key: str) -> Result | None:
-    return next((Result(**json.loads(path.read_text())) for path in locate_results(step, key) if path.exists()), None)
+def load_pass(step: Step, commits: Sequence[str]) -> Result | None:
+    """Return the step's result for the first of the commits that has one, unless that result is a failure."""
+    path = next((path for commit in commits for path in locate_results(step, commit) if path.exists()), None)
+    result = path and Result(**json.loads(path.read_text()))
+    return result if result and result.outcome == "passed" else None
 
 
-def store_result(step: Step, key: str, result: Result) -> None:
-    """Store a pass. A failure cancels the earlier passes of the same inputs."""
+def store_result(step: Step, result: Result) -> None:
     RESULTS.mkdir(parents=True, exist_ok=True)
-    if result.outcome == "passed":
-        draft = RESULTS / f"{step.name}.{os.getpid()}.tmp"
-        draft.write_text(json.dumps(asdict(result)))
-        draft.replace(locate_results(step, key)[0])
-    elif result.outcome == "failed":
-        for path in RESULTS.glob(f"{step.name}.{key}.*.json"):
-            path.unlink(missing_ok=True)
+    draft = RESULTS / f"{step.name}.{os.getpid()}.tmp"
+    draft.write_text(json.dumps(asdict(result)))
+    draft.replace(locate_results(step, result.commit)[0])
 
 
 def read_durations() -> dict[str, int]:
@@ -44,7 +42,8 @@ def update_durations(table: Sequence[Step]) -> None:
     """Take each step's duration from its latest pass. A step without a stored pass keeps its duration."""
     durations = read_durations()
     for path in sorted(RESULTS.glob("*.json"), key=lambda path: path.stat().st_mtime):
-        durations[path.name.rsplit(".", 3)[0]] = math.ceil(json.loads(path.read_text())["seconds"])
+        if (result := Result(**json.loads(path.read_text()))).outcome == "passed":
+            durations[path.name.rsplit(".", 3)[0]] = math.ceil(result.seconds)
     current = {step.name: durations[step.name] for step in table if step.name in durations}
     DURATIONS.write_text(json.dumps(current, indent=2, sort_keys=True) + "\n")
 

@@ -15,7 +15,7 @@ class Step:
     """A shell command that passes if it exits with status 0 before its timeout.
 
     The command finds the runner's ``python`` first on the PATH, and may write a JUnit report to the file ``$JUNIT``.
-    The folder ``$PROGRESS``, if the command creates it, stays for the next attempt with the same inputs.
+    The folder ``$PROGRESS``, if the command creates it, stays for the next attempt on the same commit.
     Exit status 77 means that the step cannot run on this machine; the last line of the output is the reason.
     A step whose tests are all skipped has not run either. A run passes only if every step has passed.
     """
@@ -34,10 +34,8 @@ class Step:
     """Whether the step only computes, so that it can run with a low priority while other steps wait."""
     blocks_release: bool = False
     """Whether this step of the suite ``full`` also belongs to the suite ``release``, as all steps of ``ci`` do."""
-    tests: tuple[str, ...] = ("tests",)
-    """The folders and files with the test modules that are inputs of the step."""
-    reads_prose: bool = True
-    """Whether the manual and the other Markdown files are inputs of the step."""
+    area: tuple[str, ...] = (".",)
+    """The paths whose change makes a release candidate repeat the step, as Git's pathspecs."""
 
     def belongs_to(self, suite: Suite) -> bool:
         return self.suite == suite or (suite == "release" and (self.suite == "ci" or self.blocks_release))
@@ -53,3 +51,5 @@ class Result:
     test_count: int = 0
     skips: dict[str, int] = field(default_factory=dict)
     """The number of tests that pytest skipped, by reason."""
+    commit: str = ""
+    """The commit that the step has tested. It is empty if the working tree had changes."""

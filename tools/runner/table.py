@@ -25,12 +25,8 @@ CRI_TESTS = "cri and not test_outages and not test_failed_calls"  # These two fi
 LONG_SECONDS = 5 * 3600
 KUBECTL, OUTAGES = "tests/e2e/test_kubectl.py", "tests/e2e/test_outages.py"
 WEEKS = " examples/operators/test_tokens.py" * 9
-READS_PROSE = re.compile(r"""\.md["']|"docs[/"]|\b(tests|tools)\.docs\b|documented_commands|guide_bank""")
-"""Matches a test module that reads the manual or another Markdown file, itself or through a helper."""
 
-Program = partial(Step, tests=(), reads_prose=False)
-"""Builds a step that reads neither test modules nor prose."""
-Background = partial(Program, background=True)
+Background = partial(Step, background=True)
 Serial = partial(Step, serial=True)
 
 
@@ -39,7 +35,13 @@ def find_test_modules(pattern: re.Pattern[str]) -> list[str]:
     return sorted(str(path.relative_to(TESTS)) for path in paths)
 
 
-PROSE_READERS = find_test_modules(READS_PROSE)
+def block_release(step: Step, area: str) -> Step:
+    """Add a step to the release check, which repeats the step after a change of its own files or of ``area``.
+
+    The paths of the area are below ``orchestrator/``, unless they begin with a slash.
+    """
+    paths = [str(PurePath("orchestrator", path)).lstrip("/") for path in area.split()]
+    return replace(step, blocks_release=True, area=(*paths, *re.findall(r"\btests/\S+", step.command)))
 
 
 def isolate(step: Step) -> Step:
@@ -57,14 +59,8 @@ def split_tests(prefix: str, command: str, **parts: str) -> dict[str, Step]:
     steps = {}
     for part, paths in paths_by_part.items():
         ignored = [path for path in all_paths if any(parent in paths for parent in path.parents)]
-        readers = (PurePath("tests", name) for name in PROSE_READERS)
-        steps[part] = Step(
-            f"{prefix}-{part}",
-            "ci",
-            " ".join([command, *map(str, paths), *(f"--ignore={path}" for path in ignored)]),
-            tests=("tests",) if part == "manual" else tuple(map(str, paths)),  # The manual refers to test modules.
-            reads_prose=any(path not in ignored and any(map(path.is_relative_to, paths)) for path in readers),
-        )
+        arguments = [*map(str, paths), *(f"--ignore={path}" for path in ignored)]
+        steps[part] = Step(f"{prefix}-{part}", "ci", " ".join([command, *arguments]))
     return steps
 
 
@@ -74,10 +70,8 @@ def group_nightly_tests(**patterns: str) -> dict[str, Step]:
     for group, pattern in patterns.items():
         names = [name for name in remaining if re.fullmatch(pattern, name.removesuffix(".py"))]
         remaining = [name for name in remaining if name not in names]
-        paths = tuple(f"tests/{name}" for name in names)
-        command = f"python -m tests.support.resume nightly {' '.join(paths)}"
-        step = Step(f"nightly-{group}", "full", command, timeout_seconds=LONG_SECONDS, tests=paths)
-        steps[group] = replace(step, reads_prose=not set(names).isdisjoint(PROSE_READERS))
+        command = " ".join(["python -m tests.support.resume nightly", *(f"tests/{name}" for name in names)])
+        steps[group] = Step(f"nightly-{group}", "full", command, timeout_seconds=LONG_SECONDS)
     return steps
 
 
@@ -117,7 +111,6 @@ E2E = split_tests(
     f"{PYTEST} -m 'e2e and not nightly'",
     other="e2e",
     packages=".",
-    manual=" ".join(PROSE_READERS),
     runtimes="kubelet e2e/test_pod_fields.py e2e/test_node_life.py",
     browser="e2e/test_ui.py e2e/test_ui_editor.py e2e/test_ui_map.py e2e/test_degradations.py",
     tools="e2e/test_kubectl.py e2e/test_helm.py e2e/test_charts.py",
@@ -131,7 +124,6 @@ SLOW_TESTS = split_tests(
     recordings="oracle differential",
     actors="actors",
     store="store powercut",
-    manual=" ".join(PROSE_READERS),
 )
 NIGHTLY = group_nightly_tests(
     upgrades="e2e/test_(upgrade|release_data)",
@@ -152,38 +144,56 @@ STEPS = [
     Step("check", "ci", "make check", is_gate=True),
     Background("counts", "ci", "make bench-counts", is_gate=True),
     Step("docs", "ci", "make docs", is_gate=True, background=True),
-    *(replace(E2E[part], serial=True) for part in ("other", "packages", "manual")),
+    *(replace(E2E[part], serial=True) for part in ("other", "packages")),
     Serial("last-release", "ci", "make test-compatibility"),
     Step("unit-medium", "ci", "make test-medium"),
     Step("unit", "ci", "make test"),
     *(isolate(step) if part == "node" else step for part, step in SLOW_TESTS.items()),
     *(isolate(E2E[part]) for part in ("runtimes", "browser", "tools")),
-    Program("examples", "ci", "make test-examples"),
+    Step("examples", "ci", "make test-examples"),
     build_python_step("3.15", "ci"),
     # Simulations: CI runs fixed seeds, and the full suite derives its seeds from the date.
-    *(Program(f"simulate-{name}", "ci", f"{SIMULATE} {name}") for name in ("members", "kills", "remoting")),
+    *(Step(f"simulate-{name}", "ci", f"{SIMULATE} {name}") for name in ("members", "kills", "remoting")),
     Background("sweep-sample", "ci", "python -m tests.sweep --sample 400"),
     Background("growth", "ci", "make bench-growth ARGS=--counts"),
     *(Background(f"simulate-{name}", "ci", f"{SIMULATE} {name} --seeds {count}") for name, count in CI_SEEDS.items()),
     # These two steps have an engine and a network of their own.
-    Program("conformance", "release", CONFORMANCE),
-    Program("node-image", "release", "python -m tests.engines --engine docker-kind", tests=("tests/engines",)),
+    block_release(
+        Step("conformance", "release", CONFORMANCE),
+        "api apimachinery apiserver controllers http kubelet network scheduler /tests/conformance",
+    ),
+    block_release(
+        Step("node-image", "release", "python -m tests.engines --engine docker-kind"),
+        "cli/kind kubelet/runtime/cri /tests/engines",
+    ),
     # One sequence on each engine, in namespaces of its own. Together they have every event.
-    Program("laptop", "release", f"{SIMULATE} laptop --seeds 3"),
-    Program("bad-days", "release", f"{SIMULATE} postgres etcd --seeds 1"),
-    *(replace(NIGHTLY[group], blocks_release=True) for group in ("upgrades", "etcd", "manual")),
-    *(replace(NIGHTLY[group], blocks_release=True, serial=True) for group in ("members", "recovery", "confinement")),
+    block_release(
+        Step("laptop", "release", f"{SIMULATE} laptop --seeds 3"),
+        "cluster/network cluster/nodes daemon kubelet/runtime/docker machine_network network /tests/laptop",
+    ),
+    block_release(Step("bad-days", "release", f"{SIMULATE} postgres etcd --seeds 1"), "/actors /tests/actors/bad_days"),
+    block_release(NIGHTLY["upgrades"], "cluster daemon store/log store/mvcc store/snapshot_file.py"),
+    block_release(NIGHTLY["etcd"], "cluster/members store/etcd_backend"),
+    block_release(NIGHTLY["manual"], "/docs /podium /actors embedding testing"),
+    block_release(replace(NIGHTLY["members"], serial=True), "cluster/members store/replication"),
+    block_release(replace(NIGHTLY["recovery"], serial=True), "cli/backup cluster/incarnation daemon store"),
+    block_release(replace(NIGHTLY["confinement"], serial=True), "kubelet/runtime/process network"),
     NIGHTLY["calls"],
     # The cells of the outage table mostly wait, and each has its own namespaces.
     replace(NIGHTLY["outages"], command=f"{PYTEST} -m nightly {OUTAGES} -n 4", serial=True),
     *(replace(NIGHTLY[group], serial=True) for group in ("network", "e2e", "other")),
-    Program("frozen-engine", "release", f"{PYTEST} -m nightly {OUTAGES} -k docker-frozen-docker", tests=(OUTAGES,)),
+    block_release(
+        Step("frozen-engine", "release", f"{PYTEST} -m nightly {OUTAGES} -k docker-frozen-docker"), "kubelet/runtime"
+    ),
     *map(build_search_step, SIMULATIONS.values()),
-    Program("census", "full", "python -m tests.census", blocks_release=True),
-    Program("sweep-all", "full", "python -m tests.sweep"),
-    Program("sweep-workers", "full", "python -m tests.sweep --sample 400 --worker-api-server"),
-    Program("differential-workers", "full", "python -m tests.differential.replay --worker-api-server"),
-    Program("differential", "full", "python -m tests.differential.replay", blocks_release=True),
+    block_release(Step("census", "full", "python -m tests.census"), "apiserver client controllers /tests/census"),
+    Step("sweep-all", "full", "python -m tests.sweep"),
+    Step("sweep-workers", "full", "python -m tests.sweep --sample 400 --worker-api-server"),
+    Step("differential-workers", "full", "python -m tests.differential.replay --worker-api-server"),
+    block_release(
+        Step("differential", "full", "python -m tests.differential.replay"),
+        "controllers kubelet scheduler /tests/differential",
+    ),
     *(
         Step(f"mutants-{suite}", "full", f"make mutants ARGS='--jobs 1 {suite}'")
         for suite in ("cluster", "histories", "store", "actors", "remoting", "powercut", "differential", "operations")
@@ -194,7 +204,9 @@ STEPS = [
     Serial("tools-helm", "full", f"E2E_HELMS=helm-4 {PYTEST} -m e2e tests/e2e/test_helm.py"),
     build_python_step("3.15", "full"),
     Step("coverage", "full", f"make coverage ARGS='{COVERAGE_FLOOR}'"),
-    Step("lowest-dependencies", "full", "python tools/test_dependency_versions.py lowest", blocks_release=True),
+    block_release(
+        Step("lowest-dependencies", "full", "python tools/test_dependency_versions.py lowest"), "/pyproject.toml"
+    ),
     Step("newest-dependencies", "full", "python tools/test_dependency_versions.py newest"),
     Serial("wheels", "full", "make wheels && sh tools/check_wheels.sh dist", blocks_release=True),
     Serial("engines", "full", "python -m tests.engines"),
