@@ -11,6 +11,8 @@ BETA_PROVISIONER: Final = "volume.beta.kubernetes.io/storage-provisioner"
 """The former name of ``PROVISIONER``, which older provisioners read."""
 VOLUME_TYPE: Final = "podium.io/volume-type"
 """Marks the ``local`` volumes of the built-in provisioner. Any other ``local`` volume has a user's own directory."""
+FOLLOWS_FIRST_POD: Final = "podium.io/follows-first-pod"
+"""Marks a simulated volume that only one node may use. Its ``nodeAffinity`` will name the node of its first pod."""
 DEFAULT_CLASS: Final = "standard"
 DEFAULT_CLASS_ANNOTATIONS: Final = (
     "storageclass.kubernetes.io/is-default-class",

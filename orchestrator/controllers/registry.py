@@ -236,7 +236,7 @@ CONTROLLERS: list[ControllerEntry] = [
         "volume-provisioner",
         "volumes.provisioner:VolumeProvisioner",
         "persistent-volume-binder",
-        ("base_path", "ask_node", "started_at", "list_missing_nodes", "serves_local_path"),
+        ("base_path", "ask_node", "started_at", "list_missing_nodes", "serves_local_path", "has_real_pods"),
         triggers=(kinds.PERSISTENTVOLUMECLAIMS, kinds.PERSISTENTVOLUMES),
     ),
     ControllerEntry(

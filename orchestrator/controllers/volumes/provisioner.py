@@ -3,7 +3,8 @@
 The node that holds a volume creates and removes its directory at the provisioner's request. A volume gets its node
 affinity only after the directory exists, and kubelets never create the directory. So a volume with an affinity but
 without a directory has lost its data, and its pods do not start. While several machines could hold a volume and no pod
-uses it, the volume has neither directory nor affinity.
+uses it, the volume has neither directory nor affinity. Simulated nodes store no files, so only a volume that is
+ReadWriteOnce gets an affinity there.
 
 The volume's name is derived from the claim's uid, so that a claim never gets two volumes. The directory is removed
 before the volume, so that no directory is left without a volume.
@@ -18,6 +19,8 @@ from typing import Any
 
 from actors import ActorError, Refused
 from orchestrator.api.volumes import (
+    FOLLOWS_FIRST_POD,
+    HOSTNAME_LABEL,
     LOCAL_PROVISIONER,
     PROVISIONED_BY,
     PROVISIONER,
@@ -72,6 +75,7 @@ NODE_PATH_REFUSAL = (
 )
 MAX_PREFIX_LENGTH = 200
 """The most characters of namespace and claim in a directory's name, which may have 255 with the volume's name."""
+SHARED_MODES = frozenset({"ReadWriteMany", "ReadOnlyMany"})
 NODE_RETRY_SECONDS = 5.0
 """The delay after a node did not answer or refused. It does not grow, so a node that returns is served at once."""
 
@@ -166,6 +170,7 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         started_at: float = 0.0,
         list_missing_nodes: Callable[[float], Iterable[str]] = lambda created: (),
         serves_local_path: bool = False,
+        has_real_pods: bool = True,
         **options: Any,
     ) -> None:
         super().__init__(*args, **options)
@@ -175,6 +180,7 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         self._ask_node = ask_node
         self._lookups = Lookups()
         self._serves_local_path = serves_local_path
+        self._has_real_pods = has_real_pods
         self._started_at = started_at
         self._list_missing_nodes = list_missing_nodes
 
@@ -242,6 +248,8 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
             path, machine_nodes = directory.path or path, directory.nodes or (node,)
             nodes = (node,) if selected_node in machine_nodes else machine_nodes
         volume = build_volume(claim, storage_class, path, nodes)
+        if not (nodes or self._has_real_pods) and SHARED_MODES.isdisjoint(volume["spec"]["accessModes"]):
+            volume["metadata"]["annotations"][FOLLOWS_FIRST_POD] = "true"
         failures = list_failed_writes(await self.write(key, PERSISTENTVOLUMES, [create(PERSISTENTVOLUMES, volume)]))
         if failures and failures[0][1] != "AlreadyExists":
             text = f'failed to provision volume with StorageClass "{storage_class.name}": {failures[0][2]}'
@@ -345,13 +353,21 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
             directory = await self._find_earlier_directory(self.cache(PERSISTENTVOLUMECLAIMS).get_key(claim_key), path)
         if directory is None and (node := await self._choose_node(claim_key, path)):
             directory = await self._request_action(node, "create", path)
-        if directory is None or not directory.nodes:
+        nodes = directory.nodes if directory else ()
+        if not nodes and FOLLOWS_FIRST_POD in volume.annotations:
+            nodes = self._find_first_host(claim_key)
+        if not nodes:
             return DONE
-        change = {"metadata": {"uid": volume.uid}, "spec": {"nodeAffinity": build_node_affinity(directory.nodes)}}
+        change = {"metadata": {"uid": volume.uid}, "spec": {"nodeAffinity": build_node_affinity(nodes)}}
         self._placed_volumes.add(volume.name)
         return await self._write_or_retry(
             volume.key, PERSISTENTVOLUMES, patch(PERSISTENTVOLUMES, volume.name, "", change)
         )
+
+    def _find_first_host(self, claim_key: str) -> tuple[str, ...]:
+        """The host name of the first consumer's node. A node that the user has created may lack that label."""
+        nodes = (self.cache(NODES).get_key(get_pod_info(pod).node) for pod in self._list_consumers(claim_key))
+        return next(((node.labels[HOSTNAME_LABEL],) for node in nodes if node and HOSTNAME_LABEL in node.labels), ())
 
     async def _find_earlier_directory(self, claim: View | None, path: str) -> VolumeDirectory | None:
         """The directory that the claim got before the state went back; None if there is none. Raises

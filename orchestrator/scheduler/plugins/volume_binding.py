@@ -140,6 +140,8 @@ def _check_bound_claims(claims: Sequence[ClaimInfo], nodes: Nodes) -> tuple[Mask
         if volume is None:
             return unreachable, ~unreachable
         unreachable |= ~_nodes_reaching_volume(volume, nodes)
+        if volume.follows_first_pod and (users := nodes.snapshot.volumes.users.get(claim.key)):
+            unreachable |= nodes.cut(np.arange(nodes.snapshot.size) != next(iter(users.values())))
     return unreachable, nodes.none()
 
 

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from orchestrator.api.volumes import BETA_CLASS, BIND_COMPLETED, NO_PROVISIONER, SELECTED_NODE, WAIT
+from orchestrator.api.volumes import BETA_CLASS, BIND_COMPLETED, FOLLOWS_FIRST_POD, NO_PROVISIONER, SELECTED_NODE, WAIT
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import NodeTerm, parse_node_term
 from orchestrator.apimachinery.quantity import Quantity
@@ -67,6 +67,8 @@ class VolumeInfo:
     driver: str
     handle: str
     attributes_class: str = ""
+    follows_first_pod: bool = False
+    """Whether the volume has no ``terms`` yet, and will get the node of its first pod."""
 
     def is_reserved_for(self, claim: ClaimInfo) -> bool:
         return self.claim == claim.key and self.claim_uid in ("", claim.uid)
@@ -155,6 +157,7 @@ def read_volume_info(volume: Object) -> VolumeInfo:
         driver=csi.get("driver", ""),
         handle=csi.get("volumeHandle", ""),
         attributes_class=spec.get("volumeAttributesClassName") or "",
+        follows_first_pod=required is None and FOLLOWS_FIRST_POD in (metadata.get("annotations") or {}),
     )
 
 
