@@ -7,6 +7,7 @@ then raises ``Deadlock``, where others would hang.
 import asyncio
 import math
 import random
+import threading
 from collections.abc import Coroutine
 from typing import Any, NoReturn
 
@@ -36,7 +37,7 @@ class NotSimulated(RuntimeError):
         self.what = what
 
     def __str__(self) -> str:
-        return f"a deterministic loop has no {self.what}: its timing would show"
+        return f"a deterministic loop has no {self.what}: its timing would show. Use an ordinary event loop."
 
 
 class _NoSelector:
@@ -46,10 +47,7 @@ class _NoSelector:
         self._loop = loop
 
     def select(self, timeout: float | None) -> list[Any]:
-        if timeout is None:
-            raise Deadlock(self._loop.waiting_tasks())
-        if timeout > 0:
-            self._loop._advance_to_timer()
+        self._loop._wait(timeout)
         return []
 
     def close(self) -> None: ...
@@ -68,6 +66,7 @@ class DeterministicLoop(asyncio.BaseEventLoop):
         self._epoch = epoch
         self._choice = random.Random(seed) if shuffle else None
         self._selector = _NoSelector(self)
+        self._has_refused_thread = False
 
     @property
     def _clock_resolution(self) -> float:
@@ -85,8 +84,16 @@ class DeterministicLoop(asyncio.BaseEventLoop):
         """Unix time, based on virtual time."""
         return self._epoch + self._now
 
+    def _wait(self, timeout: float | None) -> None:
+        """Where another loop would block for ``timeout`` seconds, advance to the earliest timer."""
+        if timeout is None:
+            if list_working_anyio_threads() or self._has_refused_thread:
+                raise NotSimulated("threads")
+            raise Deadlock(self.waiting_tasks())
+        if timeout > 0:
+            self._advance_to_timer()
+
     def _advance_to_timer(self) -> None:
-        """Advance to the earliest timer."""
         scheduled: list[asyncio.TimerHandle] = self._scheduled  # type: ignore[attr-defined]
         self._now = max(self._now, scheduled[0].when())
 
@@ -131,6 +138,7 @@ class DeterministicLoop(asyncio.BaseEventLoop):
 
     def call_soon_threadsafe(self, *args: Any, **kwargs: Any) -> NoReturn:  # type: ignore[override]
         """Unsupported on a deterministic loop: raises ``NotSimulated``."""
+        self._has_refused_thread = True
         raise NotSimulated("call_soon_threadsafe")
 
     def run_in_executor(self, *args: Any, **kwargs: Any) -> NoReturn:  # type: ignore[override]
@@ -160,6 +168,12 @@ class DeterministicLoop(asyncio.BaseEventLoop):
     def close(self) -> None:
         super().close()
         self._selector.close()
+
+
+def list_working_anyio_threads() -> list[threading.Thread]:
+    """The worker threads of anyio that have a call to run. They use no executor, so a loop does not see them start."""
+    workers = (thread for thread in threading.enumerate() if thread.name == "AnyIO worker thread")
+    return [thread for thread in workers if getattr(getattr(thread, "queue", None), "unfinished_tasks", 0)]
 
 
 def _get_callback_name(function: Any) -> str:

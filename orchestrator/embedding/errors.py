@@ -12,7 +12,7 @@ class NotDeterministic(RuntimeError):
     def __str__(self) -> str:
         return (
             f"seed={self.seed} replays only on a deterministic loop, found {self.loop}: run the program with "
-            f"orchestrator.testing.run(main, seed={self.seed}), or a test with the mark cluster(seed={self.seed})"
+            f"podium.testing.run(main, seed={self.seed}), or a test with the mark cluster(seed={self.seed})"
         )
 
 

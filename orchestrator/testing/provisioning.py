@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from actors.testing import DeterministicLoop
+from actors.testing import DeterministicLoop, NotSimulated
 from orchestrator.embedding.blocking import BlockingCluster, ClusterProxy, get_portal
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.verbs import get_runtime
@@ -21,6 +21,7 @@ from orchestrator.testing.failure import build_report_sections
 from orchestrator.testing.loops.awaiting import awaits_cluster
 from orchestrator.testing.loops.idle_portal import IdlePortal
 from orchestrator.testing.loops.selection import SelectedLoop, select_loop
+from orchestrator.testing.loops.threads import ThreadTolerantLoop
 from orchestrator.testing.pending_notices import take_record, warn_about_faults
 from orchestrator.testing.shared import NamespacedCluster, restore_afterwards
 
@@ -114,6 +115,8 @@ def _create_cluster(setup: ClusterSetup) -> Cluster:
     cluster.replay = (
         f"{setup.replay} --podium-seed {loop.seed}" if isinstance(loop, DeterministicLoop) else setup.replay
     )
+    if isinstance(loop, ThreadTolerantLoop):
+        loop.on_thread_use = lambda: setattr(cluster, "replay", setup.replay)
     return cluster
 
 
@@ -143,6 +146,11 @@ def explain_failure(proxy: ClusterProxy, failure: BaseException) -> list[tuple[s
     """Add the cluster's notes to ``failure``, and return the titles and texts of the report's sections."""
     cluster: Any = proxy.cluster
     get_runtime(cluster).explain_failure(failure)
+    if isinstance(failure, NotSimulated):
+        failure.add_note(
+            "A test can use threads if it has neither the option seed= of its mark nor --podium-seed. "
+            "For sockets and processes, use @pytest.mark.cluster(serve=True)."
+        )
     try:
         sections = proxy.call(build_report_sections(cluster, failure))
     except Exception as error:  # An error of the report must not hide the test's own failure.

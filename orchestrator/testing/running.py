@@ -16,5 +16,5 @@ def run[T](main: Coroutine[Any, Any, T], *, seed: int) -> T:
     try:
         return run_actors(main, seed=seed, shuffle=True)
     except Exception as failure:
-        failure.add_note(f"replay: orchestrator.testing.run({getattr(main, '__qualname__', 'main')}(...), seed={seed})")
+        failure.add_note(f"replay: podium.testing.run({getattr(main, '__qualname__', 'main')}(...), seed={seed})")
         raise

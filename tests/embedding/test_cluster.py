@@ -125,7 +125,7 @@ async def test_errors_say_what_was_expected_and_found(cluster: Cluster) -> None:
 
 @pytest.mark.real_loop
 async def test_seeds_and_virtual_time_have_requirements() -> None:
-    with pytest.raises(NotDeterministic, match=r"orchestrator.testing.run\(main, seed=7\)"):
+    with pytest.raises(NotDeterministic, match=r"podium.testing.run\(main, seed=7\)"):
         Cluster(seed=7)
     with pytest.raises(ConfigError, match="simulated disk"):
         Cluster(clock="virtual", data_dir="somewhere")

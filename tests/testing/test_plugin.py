@@ -285,3 +285,24 @@ def test_pytest_does_not_rewrite_the_modules_of_podium() -> None:
     spec = importlib.import_module("orchestrator.embedding.cluster").__spec__
     assert spec is not None
     assert isinstance(spec.loader, SourceFileLoader)
+
+
+def test_a_plain_async_test_can_use_threads_unless_it_has_a_seed(tmp_path: Path) -> None:
+    source = """
+import asyncio, pytest
+
+async def test_thread(cluster):
+    assert await asyncio.to_thread(int, "7") == 8
+
+async def test_no_thread(cluster):
+    assert False
+
+@pytest.mark.cluster(seed=3)
+async def test_seed(cluster):
+    await asyncio.to_thread(int)
+"""
+    output = run_pytest_in(tmp_path, source, *RUNNERS["nobody"][1], code=1)
+    assert "assert 7 == 8" in output
+    assert re.search(r"::test_thread$", output, re.MULTILINE)
+    assert "::test_no_thread --podium-seed 1\n" in output
+    assert re.search(r"E +A test can use threads if it has neither the option seed=", output)

@@ -14,6 +14,7 @@ import pytest
 from actors.testing import DeterministicLoop
 from orchestrator.embedding.virtual_time.clock import running_loop
 from orchestrator.testing.loops.idle_portal import IdlePortal
+from orchestrator.testing.loops.threads import ThreadTolerantLoop
 
 DEFAULT_SEED = 1
 ASYNCIO_FIXTURE = re.compile(r"_\w+_scoped_runner|(_\w+_)?event_loop|.*<event_loop>")
@@ -56,9 +57,11 @@ def select_loop(request: pytest.FixtureRequest, *, seed: int | None, is_simulate
 
 
 def _create_runner(seed: int | None, is_simulated: bool) -> asyncio.Runner:
-    if seed is None and not is_simulated:
-        return asyncio.Runner(loop_factory=asyncio.SelectorEventLoop)  # Windows' default loop cannot serve.
-    return asyncio.Runner(loop_factory=partial(DeterministicLoop, DEFAULT_SEED if seed is None else seed, shuffle=True))
+    if seed is not None:
+        return asyncio.Runner(loop_factory=partial(DeterministicLoop, seed, shuffle=True))
+    if is_simulated:
+        return asyncio.Runner(loop_factory=partial(ThreadTolerantLoop, DEFAULT_SEED))
+    return asyncio.Runner(loop_factory=asyncio.SelectorEventLoop)  # Windows' default loop cannot serve.
 
 
 def _is_run_by_pytest_asyncio(item: pytest.Item) -> bool:
