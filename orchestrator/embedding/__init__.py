@@ -5,7 +5,7 @@ In reading order:
 - ``cluster`` (the public ``Cluster``), ``verbs`` (its methods), ``runtime`` (the wiring that it holds), ``blocking``
   and ``proxies/`` (for code on another thread)
 - ``fields``, ``kind_names``, ``manifests``, ``goal``, ``watching``, ``errors``, ``objects/`` (arguments and results)
-- ``unmet``, ``evidence``, ``diagnosis`` (explain a failed wait or the state of an object)
+- ``wait_pauses`` (when a wait looks again), ``unmet``, ``evidence``, ``diagnosis`` (explain a failed wait or an object)
 - ``https_setup``, ``https_server``, ``request_log``, ``webhooks``, ``blocked_loop`` (for HTTPS clients),
   ``containers/`` (logs, commands and forwarded ports)
 - ``real_nodes`` (engine and addresses for real containers), ``disposable`` (deletes such a cluster with its program)

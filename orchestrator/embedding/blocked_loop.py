@@ -68,7 +68,7 @@ class BlockedLoopGuard:
         frame = getattr(sys, "_current_frames", dict[int, FrameType])().get(self._system.thread)
         if frame is not None and not _may_wait_for_client(frame):
             return
-        place = _locate_call(frame)
+        place = locate_call(caller for caller, _ in traceback.walk_stack(frame)) if frame else ""
         self._place, self._polls = place, self._polls + 1 if place == self._place else 1
         if self._polls == REPORT_POLLS:
             self.explanation = f"A client waited for the cluster during a blocking call{place}. {ADVICE}"
@@ -99,10 +99,8 @@ def _may_wait_for_client(frame: FrameType) -> bool:
     return frame.f_globals.get("__name__") in WAITING_MODULES and not calls & BREAKPOINT_FUNCTIONS
 
 
-def _locate_call(frame: FrameType | None) -> str:
-    """The innermost line of the stack that is in no library, as " at FILE:LINE"."""
-    if frame is None:
-        return ""
+def locate_call(stack: Iterable[FrameType]) -> str:
+    """The first line of a stack, innermost first, that is in no library, as " at FILE:LINE"."""
     libraries = ("<", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib")))
-    places = (f"{caller.f_code.co_filename}:{line}" for caller, line in traceback.walk_stack(frame))
+    places = (f"{frame.f_code.co_filename}:{frame.f_lineno}" for frame in stack)
     return next((f" at {place}" for place in places if not place.startswith(libraries)), "")

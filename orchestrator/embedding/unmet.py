@@ -41,6 +41,8 @@ class Evidence(msgspec.Struct, frozen=True):
     """What ``why`` says about an object that has no unready pods."""
     controllers: Sequence[str] = ()
     """What keeps controllers from doing their work."""
+    handlers: Sequence[str] = ()
+    """The program's handlers that were still running when virtual time had used up the wait."""
 
 
 class Unmet(AssertionError):
@@ -63,6 +65,9 @@ class Unmet(AssertionError):
         if self.evidence.reason:
             lines.append(f"  why: {self.evidence.reason}")
         lines += [f"  controller {problem}" for problem in self.evidence.controllers]
+        lines += [f"  {handler}" for handler in self.evidence.handlers]
+        if self.evidence.handlers:
+            lines.append('  Virtual time does not wait for slow work. If that work should finish, use clock="real".')
         if self.evidence.steps:
             lines.append(f"  because: {format_cause_chain(self.evidence.steps)}")
         if self.evidence.trigger:

@@ -6,7 +6,7 @@ import builtins
 import warnings
 from collections import Counter, deque
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from functools import cached_property, partial
 from pathlib import Path
 from subprocess import CompletedProcess
@@ -62,20 +62,15 @@ from orchestrator.embedding.request_log import LoggedRequest
 from orchestrator.embedding.runtime import EmbeddedRuntime
 from orchestrator.embedding.unmet import Evidence, Unmet
 from orchestrator.embedding.virtual_time.guest import Guest
+from orchestrator.embedding.virtual_time.handlers import describe_running_handlers
 from orchestrator.embedding.virtual_time.wait_extension import WaitExtension
+from orchestrator.embedding.wait_pauses import POLL_SECONDS, WaitPauses
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.kubelet.runtime.behaviour import Rule, describe_rule
 
 if TYPE_CHECKING:
     from orchestrator.controllers.framework.controller import Controller
 
-POLL_SECONDS = 0.05
-"""The longest pause between two checks of what ``wait`` waits for, on the cluster's clock."""
-FIRST_POLL_SECONDS = 0.005
-"""The first polling interval of ``wait`` in real time, where most goals are met within milliseconds."""
-POLL_SHARE = 0.125
-"""In real time each pause is this share of the time waited so far, up to ``POLL_SECONDS``: ``wait`` returns at most
-that much later than it could."""
 QUIET_SECONDS = 1.0
 """A cluster has settled when nothing but heartbeats was written for this long."""
 RESTART_SECONDS = 10.0
@@ -311,8 +306,9 @@ class ClusterVerbs:
         start_time = clock.monotonic()
         deadline = start_time + timeout
         extension = WaitExtension(self._runtime.http_server, timeout)
-        first_pause = POLL_SECONDS if self.virtual else FIRST_POLL_SECONDS
-        with self._runtime.let_time_pass():
+        scope = namespace or self.namespace if kind.namespaced else ""
+        pauses = WaitPauses(self._runtime, WatchQuery(kind, scope, fields=f"metadata.name={name}"))
+        with self._runtime.let_time_pass(), closing(pauses):
             while True:
                 obj, obstacle = await self._poll_object(kind, name, namespace or self.namespace)
                 if obj is None and not obstacle and is_met(None):
@@ -337,7 +333,7 @@ class ClusterVerbs:
                     if extension.has_new_requests():
                         deadline = now + timeout
                     continue
-                await clock.sleep(min(max(first_pause, POLL_SHARE * (now - start_time)), POLL_SECONDS))
+                await pauses.pause(now - start_time, deadline - now)
             evidence = await gather_evidence(self._runtime, kind, obj)
         if not obstacle and isinstance(is_met, FunctionGoal) and is_met.error is not None:
             obstacle = f"it raises {type(is_met.error).__name__}: {is_met.error}"
@@ -345,7 +341,8 @@ class ClusterVerbs:
             obstacle = "it returns None, and a goal must return a true value"
         key = f"{namespace or self.namespace}/{name}" if kind.namespaced else name
         problems = describe_stalled_controllers(self.system) + describe_failing_controllers(self.system, kind, key)
-        evidence = msgspec.structs.replace(evidence, obstacle=obstacle, controllers=problems)
+        handlers = describe_running_handlers(self._runtime.guests.list_loops()) if self.virtual else ()
+        evidence = msgspec.structs.replace(evidence, obstacle=obstacle, controllers=problems, handlers=handlers)
         raise Unmet(kind_names.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
 
     def _forget_deletions(self, deletions: Iterable[tuple[tuple[str, str, str], str]]) -> None:

@@ -26,6 +26,8 @@ USES = {
     "actors/watchdog.py": "_current_frames",
     # Waiting clients are disconnected whatever blocks the loop, and the explanation names no line.
     "orchestrator/embedding/blocked_loop.py": "_current_frames",
+    # No fallback: the error of a failed virtual ``wait`` names the handlers that still run.
+    "orchestrator/embedding/virtual_time/handlers.py": "_current_frames",
     # aiohttp's queue: pipelined bodies count towards the limit of heads. tests/http/limits/test_web_server.py.
     "orchestrator/http/limits/web_server.py": "_messages",
     # A lost connection waits for the garbage collector, and an empty window update or a head of more than 1 MiB ends
@@ -106,7 +108,7 @@ def test_only_the_listed_private_names_are_used():
     paths = [path for path in paths if not path.stem.endswith("_pb2") and "node_modules" not in path.parts]
     files = {path.relative_to(ROOT).as_posix(): list(walk_code(ast.parse(path.read_text()))) for path in paths}
     own_names = {name for nodes in files.values() for name in list_defined_names(nodes)}
-    ignored = DOCUMENTED_NAMES | {"_advance_to_timer", "_choose_step_count"}  # methods of Podium's own loop
+    ignored = DOCUMENTED_NAMES | {"_advance_to_timer", "_choose_step_count", "_wait"}  # methods of Podium's own loop
     found = {
         path: " ".join(sorted(filter(PRIVATE_NAME.fullmatch, set(list_foreign_names(nodes, own_names)) - ignored)))
         for path, nodes in files.items()

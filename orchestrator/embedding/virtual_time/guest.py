@@ -86,6 +86,9 @@ class GuestGroup:
     def add(self, guest: Guest) -> None:
         self._guests.append(guest)
 
+    def list_loops(self) -> list[GuestLoop]:
+        return [guest.loop for guest in self._guests]
+
     def has_working_thread(self) -> bool:
         """Whether virtual time stands still for a thread of one of these programs."""
         return any(guest.loop.time_freezes for guest in self._guests)
