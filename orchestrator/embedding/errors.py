@@ -56,3 +56,15 @@ class NoSuchNode(LookupError):
 
     def __str__(self) -> str:
         return f"expected an actor's path or one of the nodes {', '.join(self.known) or 'none'}, found {self.name!r}"
+
+
+class NoSuchServiceAccount(LookupError):
+    """An operator was to run as a ServiceAccount that does not exist."""
+
+    def __init__(self, namespace: str, name: str) -> None:
+        super().__init__(namespace, name)
+        self.namespace = namespace
+        self.name = name
+
+    def __str__(self) -> str:
+        return f"there is no ServiceAccount {self.name} in the namespace {self.namespace}; apply it first"

@@ -11,10 +11,12 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.client.kinds import SERVICEACCOUNTS
 from orchestrator.cluster.early_listener import ADMIN_GROUPS, open_early_listener
 from orchestrator.embedding.cluster import Cluster
+from orchestrator.embedding.errors import NoSuchServiceAccount
+from orchestrator.embedding.https_setup import set_kubeconfig_namespace
 from orchestrator.embedding.kind_names import UnknownKind, kind_of_object
+from orchestrator.embedding.service_accounts import ServiceAccount, build_account_kubeconfig
 from orchestrator.embedding.verbs import get_runtime
 from orchestrator.kubelet.runtime.behaviour import DEFAULT_RULES, JOB_LABEL, Behaviour, Rule, read_rule
 from orchestrator.pki import certificates
@@ -36,8 +38,6 @@ LISTEN_SECONDS = 30.0
 """How long an operator may be idle before it serves its webhooks."""
 MAX_LISTEN_SECONDS = 180.0
 WEBHOOK_FAILURE = re.compile("failed calling webhook|conversion webhook for")
-TOKEN_SECONDS = 30 * 86400
-"""The cluster's clock can skip hours."""
 NODES = 3
 OPERATOR_USER = "podium-operator"
 JOB_RULES = (
@@ -54,9 +54,8 @@ class Testbed:
 
     def __init__(self, scenario: Scenario, folder: Path) -> None:
         self._scenario, self._folder = scenario, folder
-        namespace, _, self._account = scenario.service_account.rpartition("/")
-        self._namespace = namespace or "default"
-        self.user = f"system:serviceaccount:{self._namespace}:{self._account}" if self._account else OPERATOR_USER
+        self._account = ServiceAccount.parse(scenario.service_account) if scenario.service_account else None
+        self.user = self._account.user if self._account else OPERATOR_USER
         self._pod: OperatorPod | None = None
         self._operator: subprocess.Popen[bytes] | None = None
         self._is_set_up = False
@@ -114,34 +113,26 @@ class Testbed:
 
     async def finish_setup(self) -> None:
         self._is_set_up = True
-        write_private_file(self._folder / "operator.kubeconfig", json.dumps(await self._build_kubeconfig()).encode())
+        write_private_file(self._folder / "operator.kubeconfig", (await self._build_kubeconfig()).encode())
         if self._scenario.stand_in:
             self._pod = await adopt_pod(self.cluster, self._scenario.stand_in, self._folder)
 
-    async def _build_kubeconfig(self) -> Object:
+    async def _build_kubeconfig(self) -> str:
         authority = certificates.CertKeyPair.load(self._folder / "pki", "ca")
         assert authority is not None
         client = certificates.make_client_cert(
             authority, datetime.datetime.now(datetime.UTC), OPERATOR_USER, ADMIN_GROUPS
         )
-        kubeconfig = certificates.build_kubeconfig(self._server, authority, client)
-        if self._account:  # The name of a ServiceAccount's user is often too long for a certificate.
-            kubeconfig["users"][0]["user"] = {"token": await self._request_token()}
+        kubeconfig = json.dumps(certificates.build_kubeconfig(self._server, authority, client))
+        if (account := self._account) is None:
+            return kubeconfig
         if self._scenario.stand_in:
-            kubeconfig["contexts"][0]["context"]["namespace"] = self._namespace
-        return kubeconfig
-
-    async def _request_token(self) -> str:
-        name, namespace = self._account, self._namespace
-        if await self.cluster.find("serviceaccount", name, namespace=namespace) is None:
-            raise ExploreError(f"the setup has no ServiceAccount {name} in the namespace {namespace}")
-        request = {
-            "apiVersion": "authentication.k8s.io/v1",
-            "kind": "TokenRequest",
-            "spec": {"expirationSeconds": TOKEN_SECONDS},
-        }
-        response = await self.cluster.client.create_sub(SERVICEACCOUNTS, name, namespace, "token", request)
-        return str(response["status"]["token"])
+            kubeconfig = set_kubeconfig_namespace(kubeconfig, account.namespace)
+        try:
+            return await build_account_kubeconfig(self.cluster.client, kubeconfig, account)
+        except NoSuchServiceAccount as error:
+            message = f"the setup has no ServiceAccount {account.name} in the namespace {account.namespace}"
+            raise ExploreError(message) from error
 
     async def start_operator(self, command: list[str]) -> subprocess.Popen[bytes]:
         """With ``--deployment``, this returns when the operator serves its webhooks or has ended."""
