@@ -7,6 +7,7 @@ import asyncio
 import json
 import subprocess
 import sys
+import threading
 from contextlib import suppress
 
 from orchestrator.apimachinery.encoded import Object
@@ -21,6 +22,7 @@ class ChildProcess:
         assert self._process.stdin is not None
         assert self._process.stdout is not None
         self._input, self._output = self._process.stdin, self._process.stdout
+        self._exchange_lock = threading.Lock()
         self.pid = self._process.pid
 
     def send(self, document: Object) -> None:
@@ -30,7 +32,20 @@ class ChildProcess:
 
     async def receive(self) -> Object | None:
         """The next document, or None if the process has exited."""
-        line = await asyncio.to_thread(self._output.readline)
+        return await asyncio.to_thread(self._read_document)
+
+    async def ask(self, document: Object) -> Object | None:
+        """Send a document and receive the reply. The reply to a cancelled call reaches no other call."""
+
+        def exchange() -> Object | None:
+            with self._exchange_lock:
+                self.send(document)
+                return self._read_document()
+
+        return await asyncio.to_thread(exchange)
+
+    def _read_document(self) -> Object | None:
+        line = self._output.readline()
         return dict(json.loads(line)) if line else None
 
     def kill(self) -> None:

@@ -3,6 +3,8 @@
 import os
 import re
 import shlex
+import shutil
+import subprocess
 import sys
 from pathlib import Path
 
@@ -32,6 +34,12 @@ def test_an_application_is_deployed_and_operated(tmp_path):
     script = "".join(block for block in list_blocks("deploy", "sh") if "podium up" not in block)
     output = run_on_cluster(script, tmp_path, "process")
     assert re.search("(?s)web scaled.*web rolled back.*# Three replicas.*web autoscaled.*nightly created", output)
+
+
+def test_an_operator_keeps_its_budget_of_requests(tmp_path):
+    shutil.copytree(ROOT / "examples/bench/kopf", tmp_path, dirs_exist_ok=True)
+    (tmp_path / "test_budget.py").write_text(list_blocks("benchmark", "python")[0])
+    subprocess.run([sys.executable, "-m", "pytest", "-q", "test_budget.py"], cwd=tmp_path, check=True)
 
 
 def test_a_claim_is_bound(tmp_path):

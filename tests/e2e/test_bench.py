@@ -46,7 +46,7 @@ def test_a_controllers_pods_are_traced_to_the_custom_object(tmp_path):
     job = {"name": "data", "namespace": "data", "objects": [{"objectTemplate": "database.yaml", "waitOptions": wait}]}
     (tmp_path / "jobs.yaml").write_text(json.dumps({"jobs": [job]}, indent=1))
     options = ["--manifest", tmp_path / "definition.yaml", "--config", tmp_path / "settings.yaml"]
-    options += ["--controller", "databases:Databases", "--json", tmp_path / "report.json"]
+    options += ["--controller", "databases:Databases", "--idle=0", "--json", tmp_path / "report.json"]
     result = run_bench("run", tmp_path / "jobs.yaml", *options, folder=ROOT / "examples/controllers")
     assert result.returncode == 0, result.stderr
     assert "2 simulated nodes in 1 process. Kubelets record only warning Events" in result.stdout

@@ -9,6 +9,7 @@ In reading order:
 - ``latency`` (percentiles and thresholds), ``results`` (the records of the JSON report), ``report`` (text and HTML)
 - ``processes`` (operators and their CPU time), ``own_cluster`` and ``cluster_process`` (the temporary cluster),
   ``actor_cpu`` (its CPU time by actor), ``operator_start`` (when the operators watch their kinds),
-  ``operator_requests`` (what they send), ``operator_logs`` (what they print)
+  ``operator_requests`` (what they send), ``operator_logs`` (what they print), ``operators`` (runs them all),
+  ``operator_costs`` (at rest and in a restart), ``waste`` (what they should fix first)
 - ``run`` (one whole run), ``metrics`` (the figures that can be compared)
 """

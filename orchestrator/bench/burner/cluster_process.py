@@ -4,7 +4,8 @@ The process reads one line of JSON with its settings, and writes one line with f
 It then replies to each line with a line. The ``question`` of a line is one of these:
 
 - ``cpu``: the CPU seconds that each class of actor has used so far.
-- ``credentials``: writes a kubeconfig for each of the ``operators``, and begins to count their requests.
+- ``credentials``: writes a kubeconfig for each of the ``operators``, and begins to count their requests. ``as`` names
+  their ServiceAccount, or is empty.
 - ``requests``: the requests of the operators so far.
 """
 
@@ -21,6 +22,7 @@ import msgspec
 from orchestrator.apiserver.http.request_counts import CountRequests
 from orchestrator.bench.burner.actor_cpu import REPLY_SECONDS, start_samplers, sum_cpu_seconds
 from orchestrator.bench.served_cluster import serve_cluster
+from orchestrator.client.client import Client
 from orchestrator.cluster.config import ClusterConfig, load, placement
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.loop import create_event_loop
@@ -29,6 +31,8 @@ from orchestrator.cluster.kubelet_settings import read_node_settings
 from orchestrator.cluster.worker_choice import choose_cluster_placement
 from orchestrator.daemon.log.setup import configure_logging
 from orchestrator.daemon.process import tune_process
+from orchestrator.embedding.errors import NoSuchServiceAccount
+from orchestrator.embedding.service_accounts import ServiceAccount, build_account_kubeconfig
 from orchestrator.pki.certificates import CertKeyPair, build_kubeconfig
 from orchestrator.pki.key_directory import issue_certificate
 from orchestrator.private_files import write_private_file
@@ -66,6 +70,17 @@ def issue_credentials(pki: Pki, kubeconfigs: dict[str, str]) -> dict[str, str]:
     return {str(load_pem_x509_certificate(pair.certificate).serial_number): name for name, pair in pairs.items()}
 
 
+async def issue_tokens(client: Client, kubeconfigs: dict[str, str], account: str) -> dict[str, str]:
+    """Replace each operator's certificate with a token of its own for the account. Returns the names by token."""
+    names = {}
+    for name, path in kubeconfigs.items():
+        text = await asyncio.to_thread(Path(path).read_text)
+        text = await build_account_kubeconfig(client, text, ServiceAccount.parse(account))
+        write_private_file(Path(path), text.encode())
+        names[json.loads(text)["users"][0]["user"]["token"]] = name
+    return names
+
+
 async def serve_benchmark(settings: dict[str, Any], requests: TextIO) -> None:
     config = build_config(settings)
     async with serve_cluster(config, Path(settings["directory"])) as cluster:
@@ -86,6 +101,8 @@ async def serve_benchmark(settings: dict[str, Any], requests: TextIO) -> None:
             if request["question"] == "credentials":
                 assert cluster.pki is not None
                 clients = issue_credentials(cluster.pki, request["operators"])
+                if request["as"]:
+                    clients |= await issue_tokens(cluster.client, request["operators"], request["as"])
             counts = await cluster.system.ref("http-server").ask(CountRequests(clients), REPLY_SECONDS)
             print(json.dumps({"counts": msgspec.to_builtins(counts)}), flush=True)
 
@@ -99,6 +116,8 @@ def main() -> None:
     try:
         with asyncio.Runner(loop_factory=create_event_loop) as runner:
             runner.run(serve_benchmark(json.loads(requests.readline()), requests))
+    except NoSuchServiceAccount as error:
+        print(json.dumps({"error": f"{error} with --manifest"}), flush=True)
     except (ConfigError, StartError) as error:
         print(json.dumps({"error": str(error)}), flush=True)
 

@@ -3,7 +3,7 @@
 import asyncio
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 from orchestrator.apimachinery.encoded import Object, encode_part
@@ -58,6 +58,8 @@ class LoadOptions:
     stall_seconds: float = 300.0
     """A job fails if pods fit on no node and nothing has changed for this long."""
     show_progress: Callable[[str], object] = lambda text: None
+    explain_stall: Callable[[], Awaitable[str]] = lambda: asyncio.sleep(0, "")
+    """Returns another cause for which a job fails after ``stall_seconds``, or ""."""
     child_seconds: float = 30.0
     """How long a job waits for an operator's next object before it reports that objects are missing."""
 
@@ -411,6 +413,8 @@ class JobRun:
         return "the job has not finished"
 
     async def _explain_pending_pods(self) -> str:
+        if self._job.job_type == "delete":
+            return ""
         pods, _ = await self._api.list_objects(PODS, fields="spec.nodeName=")
         return describe_unschedulable_pods([pod for pod in pods if pod["metadata"]["namespace"] in self.namespaces])
 
@@ -425,8 +429,8 @@ class JobRun:
             check_seconds = min(STALL_CHECK_SECONDS, self._options.stall_seconds)
             if idle_seconds < check_seconds:
                 reason = ""
-            elif now - checked_at >= check_seconds and self._job.job_type != "delete":
-                checked_at, reason = now, await self._explain_pending_pods()
+            elif now - checked_at >= check_seconds:
+                checked_at, reason = now, await self._explain_pending_pods() or await self._options.explain_stall()
                 if reason and idle_seconds >= self._options.stall_seconds:
                     raise BenchmarkError(reason)
             state = reason or f"requests done: {len(self.writes):,}, objects to wait for: {pending:,}"

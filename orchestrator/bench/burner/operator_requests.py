@@ -19,6 +19,8 @@ UNKNOWN_SENDER_NOTE = (
     "The operator's requests are not counted, because a cluster given by --kubeconfig does not tell whose they are."
 )
 
+COUNTS = ("requests", "conflicts", "unchanged", "forbidden", "cacheable", "unselected", "watch_bytes")
+
 ReadCounts = Callable[[], Awaitable[list[OperatorRequests]]]
 
 
@@ -30,7 +32,7 @@ async def wait_for_last_request(read_counts: ReadCounts, timeout: asyncio.Timeou
     """
     previous, quiet_polls = -1, 0
     for _ in range(MAX_POLLS):
-        total = sum(row.requests for row in await read_counts() if row.group != "coordination.k8s.io")
+        total = sum(row.requests for row in await read_counts() if not row.is_lease)
         previous, quiet_polls = total, quiet_polls + 1 if total == previous else 0
         if quiet_polls == QUIET_POLLS:
             return True
@@ -40,23 +42,29 @@ async def wait_for_last_request(read_counts: ReadCounts, timeout: asyncio.Timeou
     return False
 
 
+def describe_refusals(rows: Sequence[OperatorRequests]) -> str:
+    """Name the requests for which an operator had no permission; "" if there are none."""
+    refused = {
+        f"{row.client} may not {'patch' if row.verb == 'apply' else row.verb} "
+        + "/".join(filter(None, (".".join(filter(None, (row.resource, row.group))), row.subresource)))
+        for row in rows
+        if row.forbidden
+    }
+    return "; ".join(sorted(refused))
+
+
 def subtract_counts(after: Sequence[OperatorRequests], before: Sequence[OperatorRequests]) -> list[OperatorRequests]:
     """The rows that have grown, by operator, and the most frequent first."""
     earlier = {_identify_row(row): row for row in before}
     rows = [_subtract_row(row, earlier.get(_identify_row(row))) for row in after]
-    grown_rows = [row for row in rows if row.requests or row.conflicts or row.unchanged]
+    grown_rows = [row for row in rows if row.requests or row.conflicts or row.unchanged or row.forbidden]
     return sorted(grown_rows, key=lambda row: (row.client, -row.requests, _identify_row(row)))
 
 
 def _subtract_row(row: OperatorRequests, earlier: OperatorRequests | None) -> OperatorRequests:
     if earlier is None:
         return row
-    return replace(
-        row,
-        requests=row.requests - earlier.requests,
-        conflicts=row.conflicts - earlier.conflicts,
-        unchanged=row.unchanged - earlier.unchanged,
-    )
+    return replace(row, **{name: getattr(row, name) - getattr(earlier, name) for name in COUNTS})
 
 
 def _identify_row(row: OperatorRequests) -> tuple[str, ...]:

@@ -52,10 +52,10 @@ class OwnCluster:
     async def read_cpu_seconds_by_actor(self) -> dict[str, float]:
         return await _exchange_lines(self.process, {"question": "cpu"})
 
-    async def issue_kubeconfigs(self, paths: Mapping[str, Path]) -> None:
+    async def issue_kubeconfigs(self, paths: Mapping[str, Path], service_account: str) -> None:
         """Write a kubeconfig for each operator, by which the cluster tells the operator's requests from others."""
         operators = {name: str(path) for name, path in paths.items()}
-        await _exchange_lines(self.process, {"question": "credentials", "operators": operators})
+        await _exchange_lines(self.process, {"question": "credentials", "operators": operators, "as": service_account})
 
     async def read_operator_requests(self) -> list[OperatorRequests]:
         reply = await _exchange_lines(self.process, {"question": "requests"})
@@ -86,8 +86,6 @@ async def start_own_cluster(options: ClusterOptions, directory: Path) -> AsyncIt
         reply = await _exchange_lines(
             process, {**asdict(options), "directory": str(directory), "free_cores": free_cores}
         )
-        if "error" in reply:
-            raise BenchmarkError(reply["error"])
         facts = ClusterFacts("", is_temporary=True, config=options.config, **reply)
         yield OwnCluster(process, directory / "kubeconfig", facts)
     finally:
@@ -97,7 +95,8 @@ async def start_own_cluster(options: ClusterOptions, directory: Path) -> AsyncIt
 
 
 async def _exchange_lines(process: ChildProcess, request: dict[str, Any]) -> dict[str, Any]:
-    process.send(request)
-    if (reply := await process.receive()) is None:
+    if (reply := await process.ask(request)) is None:
         raise BenchmarkError(f"the process of the cluster exited with status {await process.wait()}")
+    if "error" in reply:
+        raise BenchmarkError(reply["error"])
     return reply

@@ -1,9 +1,11 @@
-"""Runs operators beside a benchmark, and reads the CPU time of processes from /proc."""
+"""Runs operators beside a benchmark, and reads the CPU time and memory of processes from /proc."""
 
 import asyncio
 import os
+import re
 import signal
 import time
+from collections import Counter
 from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
@@ -50,6 +52,17 @@ def read_cpu_seconds(pids: Mapping[str, int]) -> dict[str, float]:
             exited_child_ticks = sum(int(ticks) for fields in tree.values() for ticks in fields[13:15])
             seconds_by_name[name] = sum(map(read_own_cpu_seconds, tree)) + exited_child_ticks / os.sysconf("SC_CLK_TCK")
     return seconds_by_name
+
+
+def read_peak_bytes(pids: Mapping[str, int]) -> dict[str, int]:
+    """The sum of the peak resident memory of each process and its descendants. Empty on a system without /proc."""
+    peaks: Counter[str] = Counter()
+    for name, root in pids.items():
+        for pid in read_process_tree(root):
+            with suppress(OSError):
+                if peak := re.search(rb"^VmHWM:\s*(\d+) kB", Path(f"/proc/{pid}/status").read_bytes(), re.MULTILINE):
+                    peaks[name] += 1024 * int(peak[1])
+    return dict(peaks)
 
 
 async def wait_until_idle(pid: int) -> None:
@@ -112,7 +125,7 @@ async def run_operator(
     if not hasattr(os, "killpg"):
         raise BenchmarkError(f"{name} needs Linux or macOS; on Windows, run the benchmark in WSL 2")
     try:
-        with log.open("wb") as output:
+        with log.open("ab") as output:
             process = await _start_process_group(
                 command,
                 stdin=asyncio.subprocess.DEVNULL,

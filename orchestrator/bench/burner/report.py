@@ -5,6 +5,7 @@ from html import escape
 from itertools import groupby
 
 from orchestrator.bench.burner.results import JobResult, OperatorLog, OperatorRequests, RunReport
+from orchestrator.bench.burner.waste import ADVICE
 from orchestrator.bench.charts import render_bar_chart, render_line_chart, render_page, render_table
 from orchestrator.terminal.escaping import escape_line, escape_text
 from orchestrator.terminal.table import format_number_table
@@ -69,19 +70,45 @@ def build_latency_table(job: JobResult) -> Table:
     return rows
 
 
-def build_request_tables(job: JobResult) -> Iterator[Table]:
+def build_request_tables(requests: Sequence[OperatorRequests] | None, objects: int | None) -> Iterator[Table]:
     """A table for each operator."""
-    for operator, group in groupby(job.operator_requests or (), lambda row: row.client):
+    for operator, group in groupby(requests or (), lambda row: row.client):
         rows = list(group)
         header = [f"requests of {operator}", "total", "per object", "conflicts", "changed nothing"]
-        body = [[row.title, *_format_counts([row], job.objects)] for row in rows]
-        yield [header, *body, ["all", *_format_counts(rows, job.objects)]]
+        body = [[row.title, *_format_counts([row], objects)] for row in rows]
+        yield [header, *body, ["all", *_format_counts(rows, objects)]]
 
 
 def _format_counts(rows: Sequence[OperatorRequests], objects: int | None) -> list[str]:
     requests = sum(row.requests for row in rows)
     conflicts, unchanged = sum(row.conflicts for row in rows), sum(row.unchanged for row in rows)
     return [f"{requests:,}", f"{requests / objects:,.2f}" if objects else "-", f"{conflicts:,}", f"{unchanged:,}"]
+
+
+def describe_operators(report: RunReport) -> Iterator[str | Table]:
+    """What the operators cost beyond the jobs, as sentences and tables."""
+    if peaks := report.operator_peak_bytes:
+        yield f"Peak memory: {', '.join(f'{name} {size / 2**20:,.0f} MiB' for name, size in peaks.items())}"
+    for operator in dict.fromkeys(row.client for row in report.operator_watches):
+        rows = sorted(
+            (row for row in report.operator_watches if row.client == operator), key=lambda row: -row.watch_bytes
+        )
+        yield [[f"watches of {operator}", "KiB"], *([row.title, f"{row.watch_bytes / 1024:,.1f}"] for row in rows)]
+    phases = (("While nothing changed", report.operator_idle), ("In a restart", report.operator_restart))
+    for title, phase in phases:
+        if phase is not None:
+            requests, cpu_seconds = sum(row.requests for row in phase.requests), sum(phase.cpu_seconds.values())
+            sent = f"{requests:,} request{'s' * (requests != 1)}"
+            yield f"{title}: {sent} and {cpu_seconds:.2f} CPU seconds in {phase.seconds:g} s."
+            yield from build_request_tables(phase.requests, None)
+
+
+def describe_waste(report: RunReport) -> list[str]:
+    if (waste := report.waste) is None:
+        is_judged = not report.errors and any(job.operator_requests is not None for job in report.jobs)
+        return ["No waste was found in the operator's requests."] if is_judged else []
+    finding = f"{waste.count:,} {ADVICE[waste.cause].finding}"
+    return [f"The largest waste is {waste.request} of {waste.client}: {finding}.", waste.fix]
 
 
 def describe_log(log: OperatorLog) -> str:
@@ -109,14 +136,23 @@ def format_text(report: RunReport) -> str:
     lines = list(describe_conditions(report))
     for job in report.jobs:
         details = [*describe_job(job), *(format_number_table(build_latency_table(job)) if job.latencies else ())]
-        details += [line for table in build_request_tables(job) for line in format_number_table(table)]
+        details += [
+            line
+            for table in build_request_tables(job.operator_requests, job.objects)
+            for line in format_number_table(table)
+        ]
         actors = list(job.cpu_seconds_by_actor.items())[:TEXT_ACTORS]
         for title, costs in (("CPU seconds", list(job.cpu_seconds_by_process.items())), ("Busiest actors", actors)):
             if costs:
                 details.append(f"{title}: {', '.join(f'{name} {seconds:.2f}' for name, seconds in costs)}")
         lines += ["", f"Job {job.name}", *(f"  {line}" for line in details)]
+    if parts := list(describe_operators(report)):
+        details = [line for part in parts for line in ([part] if isinstance(part, str) else format_number_table(part))]
+        lines += ["", "Operators", *(f"  {line}" for line in details)]
     if report.thresholds:
         lines += ["", *format_number_table(build_threshold_table(report))]
+    if advice := describe_waste(report):
+        lines += ["", *advice]
     return "\n".join(lines)
 
 
@@ -131,12 +167,15 @@ def render_html(report: RunReport) -> str:
     if report.thresholds:
         sections.append(render_table(build_threshold_table(report)))
     sections += [section for job in report.jobs for section in _render_job(job)]
+    if parts := [*describe_operators(report), *describe_waste(report)]:
+        sections.append("<h2>Operators</h2>")
+        sections += [f"<p>{escape(part)}</p>" if isinstance(part, str) else render_table(part) for part in parts]
     return render_page(f"Benchmark of {report.file}", sections)
 
 
 def _render_job(job: JobResult) -> Iterator[str]:
     yield f"<h2>Job {escape(job.name)}</h2><p>{escape(' '.join(describe_job(job)))}</p>"
-    yield from map(render_table, build_request_tables(job))
+    yield from map(render_table, build_request_tables(job.operator_requests, job.objects))
     if job.latencies:
         yield render_line_chart("Progress", job.timeline, x_label="seconds since the first request", y_label="count")
         yield render_table(build_latency_table(job))

@@ -39,6 +39,17 @@ class OperatorRequests(Struct):
     """The responses with the status 409."""
     unchanged: int
     """The successful writes that changed nothing."""
+    forbidden: int = 0
+    """The requests for which the operator had no permission."""
+    cacheable: int = 0
+    """The reads of a resource that the operator watches, and those that repeat an earlier read."""
+    unselected: int = 0
+    """The lists without a selector, or such watches of all namespaces."""
+    watch_bytes: int = 0
+
+    @property
+    def is_lease(self) -> bool:
+        return self.group == "coordination.k8s.io"
 
     @property
     def is_write(self) -> bool:
@@ -48,6 +59,24 @@ class OperatorRequests(Struct):
     def title(self) -> str:
         name = self.kind or ".".join(filter(None, (self.resource, self.group)))
         return f"{self.verb} {name}" + (f"/{self.subresource}" if self.subresource else "")
+
+
+class OperatorPhase(Struct):
+    """What the operators have done in a period after the jobs."""
+
+    seconds: float
+    cpu_seconds: dict[str, float]
+    requests: list[OperatorRequests]
+
+
+class Waste(Struct):
+    """``cause`` is unchanged, conflicts, cacheable, unselected-list, unselected-watch or polling."""
+
+    client: str
+    request: str
+    cause: str
+    count: int
+    fix: str
 
 
 class JobResult(Struct):
@@ -120,6 +149,13 @@ class RunReport(Struct):
     notes: list[str] = []
     errors: list[str] = []
     operator_logs: list[OperatorLog] = []
+    operator_peak_bytes: dict[str, int] = {}
+    """The peak resident memory of each operator with its child processes, until the end of the jobs."""
+    operator_watches: list[OperatorRequests] = []
+    """From the operators' start until the end of the jobs."""
+    operator_idle: OperatorPhase | None = None
+    operator_restart: OperatorPhase | None = None
+    waste: Waste | None = None
 
     @property
     def has_passed(self) -> bool:

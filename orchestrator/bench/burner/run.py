@@ -1,15 +1,12 @@
 """One run of a job file: connects to the cluster, starts the operators, and runs the jobs in order."""
 
 import asyncio
-import json
-import os
-import sys
 import tempfile
 import time
 import uuid
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AsyncExitStack
-from dataclasses import dataclass, field
+from contextlib import AsyncExitStack, suppress
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -20,21 +17,24 @@ from orchestrator.bench.burner.cleanup import delete_job_objects
 from orchestrator.bench.burner.job import JobRun, LoadOptions
 from orchestrator.bench.burner.job_file import JobFile, load_job_file
 from orchestrator.bench.burner.latency import add_reconciled_objects, check_thresholds, summarize_job
-from orchestrator.bench.burner.operator_logs import keep_log, read_last_lines
+from orchestrator.bench.burner.operator_costs import count_foreign_objects, measure_idleness, measure_restart
 from orchestrator.bench.burner.operator_requests import (
     BUSY_NOTE,
     OVERLAP_NOTE,
     UNKNOWN_SENDER_NOTE,
+    describe_refusals,
     subtract_counts,
     wait_for_last_request,
 )
 from orchestrator.bench.burner.operator_start import OperatorStart, count_watches
+from orchestrator.bench.burner.operators import Operators, name_commands, select_context
 from orchestrator.bench.burner.own_cluster import ClusterOptions, OwnCluster, start_own_cluster
 from orchestrator.bench.burner.plan import RUN_LABEL, JobPlan, Planner
-from orchestrator.bench.burner.processes import read_cpu_seconds, run_operator
-from orchestrator.bench.burner.readiness import describe_object, list_stages
+from orchestrator.bench.burner.processes import read_cpu_seconds, read_peak_bytes
+from orchestrator.bench.burner.readiness import describe_object, is_custom_group, list_stages
 from orchestrator.bench.burner.results import ClusterFacts, JobResult, OperatorRequests, RunReport
 from orchestrator.bench.burner.templates import read_text_file
+from orchestrator.bench.burner.waste import find_worst_waste
 from orchestrator.bench.failure import BenchmarkError, open_task_group
 from orchestrator.bench.machine import describe_machine
 from orchestrator.client.errors import KubeconfigError
@@ -69,6 +69,9 @@ class RunOptions:
     """Further processes whose CPU time the report includes, by name."""
     keeps_logs: bool = False
     """Whether the operators' logs are kept even if the run passes."""
+    service_account: str = ""
+    idle_seconds: float = 0.0
+    """For how long the operators are observed after the jobs, before they are restarted. 0 skips both."""
 
 
 class BenchmarkRun:
@@ -96,9 +99,9 @@ class BenchmarkRun:
         self._pids = dict(options.server_pids)
         self._own_cluster: OwnCluster | None = None
         self._operator_start: OperatorStart | None = None
-        self._logs: dict[str, Path] = {}
-        self._last_lines: dict[str, list[str]] = {}
-        """The end of each log before its operator was told to stop."""
+        self._operators: Operators | None = None
+        self._running_operators = AsyncExitStack()
+        self._refusals = ""
         self._describe_activity: Callable[[], str] = str
         """Describes what the run is waiting for, for the message after a timeout."""
         started = datetime.now(UTC).isoformat(timespec="seconds")
@@ -108,37 +111,42 @@ class BenchmarkRun:
         """Run the jobs. After a failure, the report has the error and the results of the jobs that have finished."""
         with tempfile.TemporaryDirectory(prefix="podium-bench-") as directory:
             await self._execute_in(Path(directory))
-            self._keep_logs()
+            if self._operators is not None and (self._options.keeps_logs or not self._report.has_passed):
+                self._report.operator_logs = self._operators.keep_logs(with_last_lines=not self._report.has_passed)
         return self._report
 
     async def _execute_in(self, directory: Path) -> None:
         report = self._report
         self._timeout = asyncio.timeout(self._options.timeout_seconds)
         try:
-            async with self._timeout, open_task_group() as group, AsyncExitStack() as stack:
+            async with self._timeout, AsyncExitStack() as stack:
                 api = await self._connect(stack, directory)
                 if self._file.settings.cluster_health:
                     await _check_nodes(api)
                 await self._apply_manifests(api)
-                await self._start_operators(api, stack, directory, group)
-                await self._run_jobs(api)
+                stack.push_async_callback(self._read_refusals)
+                async with self._running_operators:
+                    await self._start_operators(api, directory)
+                    await self._run_jobs(api)
         except (BenchmarkError, KubeconfigError) as error:
             report.errors.append(str(error))
         except TimeoutError:
             problem = f"the run did not finish within --timeout ({self._options.timeout_seconds:g} s)"
             report.errors.append("; ".join(filter(None, (problem, self._describe_activity()))))
+        if self._refusals and not any(self._refusals in error for error in report.errors):
+            lines = report.errors if report.errors else report.notes
+            lines.append(f"Permissions are missing: {self._refusals}.")
         if len(report.jobs) == len(self._plans):
             report.thresholds += check_thresholds(self._file.settings.measurements, report.jobs)
 
-    def _keep_logs(self) -> None:
-        report = self._report
-        for name, log in self._logs.items():
-            if log.exists() and log.stat().st_size and (self._options.keeps_logs or not report.has_passed):
-                lines = [] if report.has_passed else self._last_lines.get(name) or read_last_lines(log)
-                report.operator_logs.append(keep_log(name, log, lines))
+    async def _read_refusals(self) -> None:
+        if self._options.service_account:
+            with suppress(BenchmarkError):  # The cluster has ended, which has its own error.
+                self._refusals = describe_refusals(await self._read_operator_requests() or ())
 
-    def _remember_last_lines(self, name: str) -> None:
-        self._last_lines[name] = read_last_lines(self._logs[name])
+    async def _explain_stall(self) -> str:
+        await self._read_refusals()
+        return self._refusals and f"nothing has changed within --stall-timeout, and {self._refusals}"
 
     def _begin_activity(self, text: str) -> None:
         self._describe_activity = lambda: text
@@ -173,48 +181,22 @@ class BenchmarkRun:
                 for version in (version["name"] for version in spec["versions"] if version["served"]):
                     await api.require_kind(f"{spec['group']}/{version}", spec["names"]["kind"])
 
-    async def _start_operators(
-        self, api: ClusterApi, stack: AsyncExitStack, directory: Path, group: asyncio.TaskGroup
-    ) -> None:
+    async def _start_operators(self, api: ClusterApi, directory: Path) -> None:
         options = self._options
-        commands = {
-            f"operator {number} ({Path(words[0]).name})": words for number, words in enumerate(options.operators, 1)
-        }
-        if options.controllers:
-            commands["controllers"] = [
-                sys.executable,
-                "-m",
-                "orchestrator.cli.main",
-                "controller",
-                *options.controllers,
-            ]
-        if not commands:
+        if not (commands := name_commands(options.operators, options.controllers)):
             return
         baseline = await count_watches(api)
-        variables = await self._prepare_kubeconfigs(list(commands), directory)
-        for number, (name, command) in enumerate(commands.items()):
-            self._begin_activity(f"starting {name}")
-            self._logs[name] = directory / f"operator-{number}.log"
-            operator = run_operator(name, command, variables[name], self._logs[name], group)
-            self._pids[name] = await stack.enter_async_context(operator)
-            stack.callback(self._remember_last_lines, name)
-        self._operator_start = OperatorStart(api, baseline, [self._pids[name] for name in commands])
-
-    async def _prepare_kubeconfigs(self, names: list[str], directory: Path) -> dict[str, str]:
-        """The value of ``$KUBECONFIG`` for each operator."""
-        options = self._options
         if options.kubeconfig is None:
             assert self._own_cluster is not None
-            paths = {name: directory / f"operator-{number}.kubeconfig" for number, name in enumerate(names)}
-            await self._own_cluster.issue_kubeconfigs(paths)
-            return {name: str(path.absolute()) for name, path in paths.items()}
-        kubeconfigs = [options.kubeconfig]
-        if options.context:  # The first file of $KUBECONFIG decides the context.
-            kubeconfigs.insert(0, directory / "context")
-            kubeconfigs[0].write_text(
-                json.dumps({"apiVersion": "v1", "kind": "Config", "current-context": options.context})
-            )
-        return dict.fromkeys(names, os.pathsep.join(str(path.absolute()) for path in kubeconfigs))
+            paths = {name: directory / f"operator-{number}.kubeconfig" for number, name in enumerate(commands)}
+            await self._own_cluster.issue_kubeconfigs(paths, options.service_account)
+            kubeconfigs = {name: str(path.absolute()) for name, path in paths.items()}
+        else:
+            kubeconfigs = dict.fromkeys(commands, select_context(options.kubeconfig, options.context, directory))
+        self._operators = Operators(commands, kubeconfigs, directory)
+        await self._running_operators.enter_async_context(self._operators.run(self._begin_activity))
+        self._pids |= self._operators.pids
+        self._operator_start = OperatorStart(api, baseline, list(self._operators.pids.values()))
 
     async def _run_jobs(self, api: ClusterApi) -> None:
         creating_plans = [plan for plan in self._plans if plan.job.creates_objects]
@@ -226,10 +208,35 @@ class BenchmarkRun:
             except BenchmarkError as error:
                 self._report.errors.append(f"job {plan.job.name}: {error}")
                 break
-            await self._clean_up(api, [plan] if plan.job.gc and plan.job.creates_objects else [])
+            if plan is self._plans[-1] and self._operators is not None:
+                await self._measure_operators(api, self._operators)
+            if is_shared or plan is not self._plans[-1]:
+                await self._clean_up(api, [plan] if plan.job.gc and plan.job.creates_objects else [])
         await self._clean_up(
             api, [plan for plan in creating_plans if is_shared and (self._file.settings.gc or plan.job.gc)]
         )
+
+    async def _measure_operators(self, api: ClusterApi, operators: Operators) -> None:
+        """Add what the operators cost beyond the jobs. In a temporary cluster, this may leave them stopped."""
+        report, cluster = self._report, self._own_cluster
+        report.operator_peak_bytes = read_peak_bytes(operators.pids)
+        if cluster is None:
+            return
+        self._timeout.reschedule(None)  # These steps have their own limits, and are no part of a job.
+        rows = await cluster.read_operator_requests()
+        report.operator_watches = [row for row in rows if row.verb == "watch"]
+        steps = [step for plan in self._plans for step in plan.list_distinct_steps()]
+        custom_kinds = {step.kind for step in steps if is_custom_group(step.api_version.rpartition("/")[0])}
+        foreign_objects = await count_foreign_objects(api, rows, custom_kinds or {step.kind for step in steps})
+        if seconds := self._options.idle_seconds:
+            self._begin_activity("counting the operator's requests while nothing changes")
+            report.operator_idle = await measure_idleness(cluster, operators, seconds)
+            await self._running_operators.aclose()
+            try:
+                report.operator_restart = await measure_restart(cluster, operators, self._begin_activity)
+            except BenchmarkError as error:
+                report.notes.append(f"The restart was not measured: {error}.")
+        report.waste = find_worst_waste(report, foreign_objects)
 
     async def _clean_up(self, api: ClusterApi, plans: list[JobPlan]) -> None:
         for plan in reversed(plans):
@@ -238,8 +245,9 @@ class BenchmarkRun:
 
     async def _run_job(self, api: ClusterApi, plan: JobPlan) -> None:
         job, earlier_retries = plan.job, api.retries
+        load = replace(self._options.load, explain_stall=self._explain_stall)
         async with open_task_group() as group:
-            run = JobRun(api, plan, self._file.settings.measurements + job.measurements, self._options.load, group)
+            run = JobRun(api, plan, self._file.settings.measurements + job.measurements, load, group)
             if self._operator_start is not None:
                 run.notes |= await self._operator_start.wait_for_watches(plan, self._begin_activity)
             self._describe_activity = lambda: f"{job.name}: {run.describe_pending_objects()}"
@@ -247,11 +255,17 @@ class BenchmarkRun:
             requests_before = await self._read_operator_requests()
             cpu_before = await self._read_cpu_seconds()
             await run.execute()
-            process_cpu, actor_cpu = map(_subtract_seconds, await self._read_cpu_seconds(), cpu_before, strict=True)
+            cpu_after = await self._read_cpu_seconds()
             await asyncio.sleep(job.job_pause)
             run.close()
+        requests = None
+        if requests_before is not None:  # The late work of an operator counts, both its requests and its CPU time.
+            requests = subtract_counts(await self._wait_for_late_requests(plan, run), requests_before)
+            cpu_after = await self._read_cpu_seconds()
         result = await summarize_job(api, job, run, api.retries - earlier_retries)
-        result.cpu_seconds_by_process, result.cpu_seconds_by_actor = process_cpu, actor_cpu
+        result.operator_requests = requests
+        cpu_seconds = map(_subtract_seconds, cpu_after, cpu_before, strict=True)
+        result.cpu_seconds_by_process, result.cpu_seconds_by_actor = cpu_seconds
         add_reconciled_objects(result, run, has_operators=self._operator_start is not None)
         if self._own_cluster is None and result.objects is not None and UNKNOWN_SENDER_NOTE not in self._report.notes:
             self._report.notes.append(UNKNOWN_SENDER_NOTE)
@@ -259,21 +273,21 @@ class BenchmarkRun:
         self._report.thresholds += check_thresholds(job.measurements, [result])
         if job.creates_objects and job.verify_objects:
             await self._verify_objects(api, plan, run, result)
-        if self._own_cluster is not None and requests_before is not None:
-            # A job that does not wait for its objects is meant to overlap the next job.
-            if plan is not self._plans[-1] and run.has_unawaited_objects:
-                result.notes.append(OVERLAP_NOTE)
-            else:
-                self._begin_activity(f"{job.name}: waiting for the operator's last request")
-                if not await wait_for_last_request(self._own_cluster.read_operator_requests, self._timeout):
-                    result.notes.append(BUSY_NOTE)
-            result.operator_requests = subtract_counts(
-                await self._own_cluster.read_operator_requests(), requests_before
-            )
+
+    async def _wait_for_late_requests(self, plan: JobPlan, run: JobRun) -> list[OperatorRequests]:
+        """Returns all requests so far. A job that does not wait for its objects is meant to overlap the next job."""
+        assert self._own_cluster is not None
+        if plan is not self._plans[-1] and run.has_unawaited_objects:
+            run.notes.add(OVERLAP_NOTE)
+        else:
+            self._begin_activity(f"{plan.job.name}: waiting for the operator's last request")
+            if not await wait_for_last_request(self._own_cluster.read_operator_requests, self._timeout):
+                run.notes.add(BUSY_NOTE)
+        return await self._own_cluster.read_operator_requests()
 
     async def _read_operator_requests(self) -> list[OperatorRequests] | None:
         """None if the run has no operators, or if its cluster cannot count their requests."""
-        if self._own_cluster is None or self._operator_start is None:
+        if self._own_cluster is None or self._operators is None:
             return None
         return await self._own_cluster.read_operator_requests()
 

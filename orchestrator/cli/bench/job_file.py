@@ -20,12 +20,17 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.show.progress_line import ProgressLine
 from orchestrator.cluster.host.loop import create_event_loop
 
+IDLE_SECONDS = 5.0
 OWN_CLUSTER_STALL_SECONDS = 10.0
 """Nothing adds nodes to a temporary cluster, so it is pointless to wait long for pods that do not fit."""
 
 
 def run_benchmark(options: argparse.Namespace) -> int:
-    run_options = replace(build_run_options(options, Path(options.operands[0]), ProgressLine().show), keeps_logs=True)
+    run_options = build_run_options(options, Path(options.operands[0]), ProgressLine().show)
+    if options.kubeconfig is not None or not (options.operator or options.controller):
+        refuse_options(options, ["idle"], "needs --operator or --controller, and no --kubeconfig")
+    idle_seconds = IDLE_SECONDS if options.idle is None else options.idle
+    run_options = replace(run_options, keeps_logs=True, idle_seconds=idle_seconds)
     report = execute_run(run_options, prepare_run(run_options))
     if options.json:
         options.json.write_bytes(msgspec.json.encode(report) + b"\n")
@@ -67,6 +72,10 @@ def build_run_options(options: argparse.Namespace, file: Path, show_progress: Ca
         refuse_options(options, ["context"], "needs --kubeconfig")
     else:
         refuse_options(options, ["nodes", "place", "kubelet_events", "config"], "cannot be used with --kubeconfig")
+        remedy = "give the operator its own kubeconfig, as in --operator 'env KUBECONFIG=FILE ./manager'"
+        refuse_options(options, ["service_account"], f"cannot be used with --kubeconfig; {remedy}")
+    if not (options.operator or options.controller):
+        refuse_options(options, ["service_account"], "needs --operator or --controller")
     normal_events = None if options.kubelet_events is None else options.kubelet_events == "all"
     stall_seconds = options.stall_timeout or (
         defaults.stall_seconds if options.kubeconfig else OWN_CLUSTER_STALL_SECONDS
@@ -87,6 +96,7 @@ def build_run_options(options: argparse.Namespace, file: Path, show_progress: Ca
         controllers=options.controller or (),
         operators=[split_words(command) for command in options.operator or ()],
         timeout_seconds=options.timeout or DEFAULT_TIMEOUT_SECONDS,
+        service_account=options.service_account or "",
     )
 
 

@@ -8,16 +8,16 @@ from pathlib import Path
 
 from orchestrator.bench.cell import CELLS, SCENARIOS
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote.durations import parse_positive_span
+from orchestrator.cli.remote.durations import parse_positive_span, parse_time_span
 
 RECONCILE_OPTIONS = ("pods", "deployments", "cell", "rounds", "scenario", "seconds", "rate", "services", "share")
 COMMON_OPTIONS = ("nodes", "place", "kubelet_events", "json")
 RUN_OPTIONS = (
     *("kubeconfig", "context", "config", "manifest", "controller", "operator", "set", "user_data", "allow_missing"),
-    *("ignore", "connections", "no_pod_watch", "timeout", "stall_timeout", "html"),
+    *("ignore", "connections", "no_pod_watch", "timeout", "stall_timeout", "html", "service_account"),
 )
 OPTIONS_BY_BENCHMARK = {
-    "run": (*COMMON_OPTIONS, *RUN_OPTIONS),
+    "run": (*COMMON_OPTIONS, *RUN_OPTIONS, "idle"),
     "compare": (*COMMON_OPTIONS, *RUN_OPTIONS, "pairs", "metric", "fail_if_worse"),
     "reconcile": (*COMMON_OPTIONS, *RECONCILE_OPTIONS, "data_dir", "profile"),
 }
@@ -56,6 +56,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_run_arguments(parser)
     group = parser.add_argument_group("options of run and compare that apply to the whole command")
     group.add_argument("--html", type=Path, metavar="FILE", help="write a report with charts to this file")
+    group.add_argument(
+        "--idle",
+        type=parse_time_span,
+        metavar="DURATION",
+        help="run: observe the operators for this long after the jobs, then restart them (default 5s; 0 skips both)",
+    )
     group.add_argument("--pairs", type=parse_count, help="compare: the most pairs of runs (default 40)")
     group.add_argument(
         "--metric",
@@ -82,6 +88,7 @@ def add_run_arguments(parser: argparse.ArgumentParser) -> None:
     add("--manifest", action="append", type=Path, metavar="FILE", help="apply this file before the operators start")
     add("--controller", action="append", metavar="MODULE:CLASS", help="run this Controller class during the benchmark")
     add("--operator", action="append", metavar="COMMAND", help="run this command with $KUBECONFIG during the benchmark")
+    add("--service-account", metavar="[NAMESPACE/]NAME", help="run the operators with this account's permissions")
     add("--set", action="append", metavar="FIELD=VALUE", help="change a field of the job file, as jobs.0.qps=20")
     add("--user-data", type=Path, metavar="FILE", help="a YAML file with values for the template of the job file")
     add("--allow-missing", action="store_true", default=None, help="allow missing values in the job file's template")
@@ -93,7 +100,8 @@ def add_run_arguments(parser: argparse.ArgumentParser) -> None:
         "--stall-timeout",
         type=parse_positive_span,
         metavar="DURATION",
-        help="fail if pods fit on no node and nothing changes for this long (default 10s, with --kubeconfig 5m)",
+        help="fail if nothing changes for this long while pods fit on no node or an operator lacks a permission "
+        "(default 10s, with --kubeconfig 5m)",
     )
 
 

@@ -30,6 +30,7 @@ def run_operator(tmp_path, monkeypatch):
 
     def run(*options):
         command = [sys.executable, "-m", "orchestrator.cli.main", "bench", "run", EXAMPLE / "jobs.yaml", "--nodes=1"]
+        command.append("--idle=0")
         command += [f"--manifest={tmp_path}/definition.yaml", f"--set=jobs.0.jobIterations={OBJECTS}", *options]
         subprocess.run([*command, f"--json={tmp_path}/report.json"], cwd=PLANTED, check=True)
         report = msgspec.json.decode((tmp_path / "report.json").read_bytes(), type=RunReport)
