@@ -1,5 +1,6 @@
 """Settings of all tests: async tests run in virtual time and may leave no task, and logs are plain text."""
 
+import gc
 import os
 
 import pytest
@@ -27,6 +28,17 @@ structlog.configure(
     ],
     cache_logger_on_first_use=False,
 )
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Keep the garbage collector from examining the imported modules again and again."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 @pytest.fixture

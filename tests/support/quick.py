@@ -5,7 +5,6 @@ With ``--quick``, it also leaves out the medium tests. A module that ``medium.tx
 import packages outside the dependency group ``test``.
 """
 
-import gc
 import os
 import re
 from collections import Counter
@@ -36,17 +35,6 @@ def pytest_ignore_collect(collection_path, config):
         if is_listed(config, module) or MODULE_MARK.search(collection_path.read_text(encoding="utf-8")):
             return True
     return None
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_collection():
-    """Keep the garbage collector from examining the imported modules again and again."""
-    gc.disable()
-    try:
-        return (yield)
-    finally:
-        gc.freeze()
-        gc.enable()
 
 
 @pytest.hookimpl(wrapper=True)

@@ -103,7 +103,7 @@ class ObjectSite(Site):
         return Cluster.start(nodes=3, serve=True, clock="virtual")
 
     def populate(self):
-        self.flattened = {}
+        self.flattened, self.decoded = {}, {}
         self.cluster.apply(objects.build("Namespace", "shop", namespace=""))
         self.apply_stages(lambda namespace, name: True)
         self.reset_nodes()
@@ -145,8 +145,15 @@ class ObjectSite(Site):
             )
 
     def list_objects(self):
-        for kind in KINDS:
-            for obj in self.cluster.list(kind, namespace=None):
+        """Only changed objects are decoded, because most lines change few."""
+
+        async def list_encoded(cluster):
+            return {kind: (await cluster.client.list(await cluster.kind(kind))).items for kind in KINDS}
+
+        for kind, items in self.cluster.call(list_encoded(self.cluster.cluster)).items():
+            for item in items:
+                if (obj := self.decoded.get(key := (kind, item.metadata, item.revision))) is None:
+                    obj = self.decoded[key] = item.decode()
                 yield kind, obj["metadata"].get("namespace", ""), obj["metadata"]["name"], obj
 
     def read_state(self):
