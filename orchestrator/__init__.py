@@ -26,6 +26,9 @@ from orchestrator.version import __version__ as __version__
 
 if TYPE_CHECKING:
     from orchestrator.apimachinery.errors import StatusError as StatusError
+    from orchestrator.client.view import View as View
+    from orchestrator.controllers.framework.actions import Action as Action
+    from orchestrator.controllers.framework.actions import Actions as Actions
     from orchestrator.controllers.framework.actions import Apply as Apply
     from orchestrator.controllers.framework.actions import Delete as Delete
     from orchestrator.controllers.framework.actions import Emit as Emit
@@ -55,6 +58,8 @@ PUBLIC = {
         ("Apply", "Delete", "Emit", "Observed", "RequeueAfter", "RequeueAt", "SetCondition", "SetStatus"),
         "orchestrator.controllers.framework.actions",
     ),
+    **dict.fromkeys(("Action", "Actions"), "orchestrator.controllers.framework.actions"),
+    "View": "orchestrator.client.view",
     "Controller": "orchestrator.controllers.framework.controller",
     "Reference": "orchestrator.controllers.framework.references",
     "run_controllers": "orchestrator.controllers.framework.standalone",

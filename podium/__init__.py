@@ -14,6 +14,8 @@ import orchestrator  # noqa: E402
 from orchestrator import __version__ as __version__  # noqa: E402
 
 if TYPE_CHECKING:
+    from orchestrator import Action as Action
+    from orchestrator import Actions as Actions
     from orchestrator import Apply as Apply
     from orchestrator import Behaviour as Behaviour
     from orchestrator import BlockingCluster as BlockingCluster
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
     from orchestrator import SetStatus as SetStatus
     from orchestrator import StatusError as StatusError
     from orchestrator import Unmet as Unmet
+    from orchestrator import View as View
     from orchestrator import run_controllers as run_controllers
 
 __all__ = sorted(orchestrator.PUBLIC)

@@ -30,9 +30,14 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace) -> int:
     from orchestrator.client.errors import KubeconfigError
     from orchestrator.client.kubeconfig import load_kubeconfig
+    from orchestrator.controllers.framework.creation import select_arguments
     from orchestrator.controllers.framework.standalone import run_controllers
 
     classes = [_import_controller_class(reference) for reference in options.controllers]
+    try:
+        select_arguments(classes, {})
+    except TypeError as error:
+        raise CommandError(f"{error}; pass it to podium.run_controllers in a program of your own", code=2) from error
     try:
         access = load_kubeconfig(options.kubeconfig, context=options.context).resolve_credentials()
     except KubeconfigError as error:

@@ -14,7 +14,8 @@ In reading order:
 - ``view`` (one object), ``cache``, ``subscription``, ``messages``, ``reflector`` (list and watch), ``informer``
   (updates one cache), ``informers`` (one cache of each kind per process)
 - ``definitions`` (CustomResourceDefinitions without their schemas), ``served_kinds`` (all built-in and custom kinds)
-- ``workqueue``, ``recorder`` (Events), ``boundary`` (keeps a failure within one object), ``election``, ``metrics/``
+- ``workqueue``, ``recorder`` (Events), ``boundary`` (keeps a failure within one object), ``election``, ``metrics/``,
+  ``refused_apply`` (an Event of controllers)
 - ``reporters`` (the Events that end warnings)
 - ``nodes/`` (the protocols between the API server and nodes)
 

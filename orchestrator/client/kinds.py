@@ -1,6 +1,6 @@
 """The kinds that components use, each as a constant that tells a request its group, version and resource."""
 
-from functools import cached_property
+from functools import cached_property, lru_cache
 
 import msgspec
 
@@ -130,3 +130,11 @@ def find_kind(api_version: str, kind: str) -> Kind | None:
     """The constant for the ``apiVersion`` and ``kind`` of an object or owner reference; None if there is none."""
     group, _, _ = api_version.rpartition("/")
     return _BY_KIND.get((group, kind))
+
+
+@lru_cache(maxsize=256)
+def is_custom_group(group: str) -> bool:
+    """Whether the kinds of ``group`` come from definitions or other servers."""
+    from orchestrator.api.schema import load_schema
+
+    return all(resource.group != group for resource in load_schema().resources)

@@ -355,11 +355,12 @@ class ClusterRuntime:
     # Operations on the running cluster
 
     async def run(self, controller: type[Controller], name: str = "") -> Ref[Any]:
-        """Run the embedding program's own controller beside the built-in ones. It has an administrator's rights."""
+        """Run an installed controller beside the built-in ones, with their caches and an administrator's rights."""
+        from orchestrator.controllers.framework.creation import create_controller
+
         client, recorder = self.client_for(ADMIN_IDENTITY), self.components.get_recorder("controllers")
-        spec = build_component_spec(
-            lambda: controller(client, self.informers, recorder), name or controller.__name__.lower()
-        )
+        create = partial(create_controller, controller, client, self.informers, recorder, {})
+        spec = build_component_spec(create, name or controller.__name__.lower())
         return await self.system.spawn(spec)
 
     async def stop_controller(self, name: str) -> None:

@@ -10,7 +10,8 @@ scheduler on the current objects, and asks admission by a dry run. If no reason 
 In reading order:
 
 - ``search`` (the reads and their drivers), ``diagnosis`` (the entry point and its table of kinds), ``text``
-- ``permissions`` (what follows from a forbidden read), ``suspension`` (objects on which a component fails)
+- ``permissions`` (what follows from a forbidden read), ``suspension`` (objects on which a component fails),
+  ``refused_apply`` (objects in the way of a controller)
 - pods: ``pod``, ``scheduling``, ``containers``, ``sources``, ``mounts``, ``storage``, ``devices``, ``remedies/``
 - ``workloads/``, and ``admission`` (why an object cannot be created)
 - other kinds: ``node``, ``service``, ``policy``, ``references``, ``other`` (also the answer for an unknown cause)

@@ -41,6 +41,7 @@ from orchestrator.diagnostics.permissions import report_forbidden_reads
 from orchestrator.diagnostics.pod import explain_pod
 from orchestrator.diagnostics.policy import explain_network_policy
 from orchestrator.diagnostics.references import BINDING_KINDS, WEBHOOK_KINDS, explain_role_binding, explain_webhooks
+from orchestrator.diagnostics.refused_apply import explain_refused_apply
 from orchestrator.diagnostics.search import (
     RootCause,
     Search,
@@ -150,6 +151,8 @@ def _diagnose_object(kind: Kind, name: str, namespace: str, is_named: bool) -> S
         return (yield from _explain_missing_object(kind, name, namespace))
     if kind != PODS and (suspension := (yield from explain_suspension(kind, obj))):
         return suspension
+    if kind != PODS and (refusal := (yield from explain_refused_apply(obj))):
+        return refusal
     if deleted_at := obj["metadata"].get("deletionTimestamp"):  # For a pod, this is the end of its grace period.
         deletion = yield from explain_deletion(kind, obj)
         if deletion is None or deletion.state is State.IN_PROGRESS:

@@ -5,11 +5,12 @@ from collections.abc import Iterable, Iterator
 
 from orchestrator.api.reason import MAX_LISTED, format_names
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client import boundary
+from orchestrator.client import boundary, refused_apply
 from orchestrator.client.kinds import EVENTS, INGRESSES, JOBS, NODES, PODS, SECRETS, SERVICES, Kind
 from orchestrator.client.reporters import PROXY_START
 from orchestrator.diagnostics.freshness import get_event_host, is_abandoned
 from orchestrator.diagnostics.node import STATIC_POD_REASONS
+from orchestrator.diagnostics.refused_apply import explain_refusal_event
 from orchestrator.diagnostics.search import RootCause, Search, get_object, list_objects, list_views, to_view
 from orchestrator.diagnostics.surprises import list_ingress_routes
 from orchestrator.diagnostics.text import (
@@ -34,6 +35,7 @@ JUDGED_REASONS = frozenset(
         *("FailedGetResourceMetric", "FailedComputeMetricsReplicas", "InvalidSchedule", "UnparseableSchedule"),
         *STATIC_POD_REASONS,
         *("ListenFailed", "HostPortUnreachable", "BadCertificate", "FailedPrepareDynamicResources", boundary.REASON),
+        refused_apply.REASON,
     )
 )
 """The reasons for which a diagnosis checks whether the cause still exists. All other warnings are quoted."""
@@ -163,6 +165,7 @@ def _explain_unreachable_host_port(pod: Object, event: Object) -> Search[RootCau
 
 
 EXPLAINERS = {
+    refused_apply.REASON: explain_refusal_event,
     "ListenFailed": _explain_listen_failure,
     "BadCertificate": _explain_bad_certificate,
     "HostPortUnreachable": _explain_unreachable_host_port,

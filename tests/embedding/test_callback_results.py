@@ -76,7 +76,7 @@ def test_any_other_result_of_a_plan_is_an_error(make_result, message):
 
 @pytest.mark.parametrize(
     ("make_result", "is_valid"),
-    [(lambda: [BACKUP, REQUEUE], True), (lambda: [BACKUP, "wait"], False), (return_later, False)],
+    [(lambda: [BACKUP, REQUEUE], True), (lambda: [BACKUP, "wait"], False)],
 )
 async def test_the_finalizer_stays_and_an_invalid_cleanup_performs_nothing(make_result, is_valid, capsys):
     class Archiver(Controller, kind="configmaps"):

@@ -4,6 +4,11 @@
 |---|---|
 | ``controller`` | ``Controller``, the class to subclass; performs the actions of a ``plan`` |
 | ``actions`` | the actions that a ``plan`` may return |
+| ``awaiting`` | runs an ``async def plan`` within its time limit |
+| ``applying`` | performs ``Apply``, with ``managers`` (whose fields are whose) and ``unchanged`` (finds no-ops) |
+| ``reporting`` | performs ``SetStatus`` and ``SetCondition`` |
+| ``references`` | follows the objects that a reconciled object names or selects |
+| ``creation`` | creates a user's controller with the arguments of its constructor |
 | ``reconciler`` | the actor under it: queue of keys, workers, retries, writes |
 | ``dormant`` | loads a built-in controller when the first object of its kinds appears |
 | ``time_slice`` | measures the workers, and pauses them so that other components can run |

@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
+from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.callbacks import describe_value, list_results
@@ -12,10 +13,15 @@ from orchestrator.client.view import View
 
 @dataclass(frozen=True)
 class Apply:
-    """Create or change ``object`` by server-side apply, with the reconciled object as its owner if ``owned``."""
+    """Create or change ``object`` by server-side apply, with the reconciled object as its owner if ``owned``.
+
+    An owned ``Apply`` fails for an existing object that the reconciled object does not own. With ``adopt``, it takes
+    such an object, unless that has another controller. Nothing is sent if a watched object would not change.
+    """
 
     object: Object
     owned: bool = True
+    adopt: bool = field(default=False, kw_only=True)
 
 
 @dataclass(frozen=True)
@@ -34,7 +40,10 @@ class SetStatus:
 
 @dataclass(frozen=True)
 class SetCondition:
-    """Set the status condition of this type; ``lastTransitionTime`` changes only when ``holds`` does."""
+    """Set the status condition of this type; ``lastTransitionTime`` changes only when ``holds`` does.
+
+    ``observedGeneration`` is written into the condition, or else into the status, if the kind's schema has it there.
+    """
 
     type: str
     holds: bool
@@ -83,6 +92,10 @@ def _find_expected_argument(action: object) -> str:
     match action:
         case Apply(value) if not (isinstance(value, Mapping) and {"apiVersion", "kind"} <= value.keys()):
             expected = "a dict with apiVersion and kind"
+        case Apply(value) if not (isinstance(value.get("metadata"), Mapping) and value["metadata"].get("name")):
+            expected = "an object with metadata.name"
+        case Apply(owned=False, adopt=True):
+            return "owned=True together with adopt=True"
         case Delete(value) if not hasattr(value, "rest"):
             expected = "an observed object"
         case SetStatus(value) if not isinstance(value, Mapping):
@@ -98,7 +111,7 @@ def _find_expected_argument(action: object) -> str:
 
 @dataclass(frozen=True)
 class Observed:
-    """The objects that the reconciled one owns: ``secrets`` are all owned Secrets, ``secret`` is the first or None."""
+    """The objects that the reconciled object owns, of the kinds in ``owns``."""
 
     owner_uid: str
     caches: dict[str, Cache] = field(repr=False)
@@ -107,16 +120,36 @@ class Observed:
     )
     """The objects of each ``Reference`` of the controller, which its methods ``get`` and ``list`` return."""
 
-    def of(self, resource: str) -> Sequence[View]:
-        return self.caches[resource].by_owner(self.owner_uid)
+    def of(self, kind: str) -> Sequence[View]:
+        """The owned objects of a kind, such as ``"secrets"`` or ``"jobs.batch"``. Raises ``KeyError``.
 
-    def __getattr__(self, name: str) -> Sequence[View] | View | None:
-        if name in self.caches:
-            return self.of(name)
-        plural = next(
-            (resource for resource in self.caches if resource in (f"{name}s", f"{name}es", f"{name[:-1]}ies")), None
-        )
-        if plural is None:
-            raise AttributeError(f"expected one of the owned resources {sorted(self.caches)}, found {name!r}")
-        owned = self.of(plural)
-        return owned[0] if owned else None
+        The attribute ``secrets`` is short for ``of("secrets")``, and ``secret`` for the first of them or None.
+        """
+        label = kind.partition("/")[0]
+        return self._find_cache(label, (label,)).by_owner(self.owner_uid)
+
+    def get(self, kind: str, name: str) -> View | None:
+        """The owned object of this kind and name, or None."""
+        return next((view for view in self.of(kind) if view.name == name), None)
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        try:
+            if any(cache.kind.resource == name for cache in self.caches.values()):
+                return self.of(name)
+            cache = self._find_cache(name, (f"{name}s", f"{name}es", f"{name.removesuffix('y')}ies"))
+        except KeyError as error:
+            raise AttributeError(*error.args) from None
+        return next(iter(cache.by_owner(self.owner_uid)), None)
+
+    def _find_cache(self, name: str, plurals: Sequence[str]) -> Cache:
+        """The core group has no name, so its plurals are whole labels."""
+        caches = {cache.kind.label: cache for cache in self.caches.values()}
+        labels = [label for label in caches if label in plurals]
+        labels = labels or [label for label in caches if caches[label].kind.resource in plurals]
+        if not labels:
+            raise KeyError(f"expected one of the owned resources {sorted(caches)}, found {name!r}")
+        if len(labels) > 1:
+            raise KeyError(f"{name!r} may mean {' or '.join(labels)}; name the group, as in observed.of({labels[0]!r})")
+        return caches[labels[0]]

@@ -1,48 +1,53 @@
 """``Controller``, the class to subclass: define ``plan``, or ``watches`` and ``reconcile`` for full control."""
 
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Mapping, Sequence
+from contextlib import aclosing, suppress
 from datetime import UTC, datetime
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, assert_never
+from inspect import isasyncgenfunction, iscoroutinefunction
+from typing import TYPE_CHECKING, Any, ClassVar, assert_never
 
 import msgspec
 
-from orchestrator.apimachinery import conditions, errors
-from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.names import find_common_prefix
-from orchestrator.apimachinery.patch import merge_patch
 from orchestrator.client.cache import Cache
+from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
+from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import Kind, find_kind, parse_kind
 from orchestrator.client.protocol import Request
+from orchestrator.client.recorder import EventRecorder
 from orchestrator.client.requests import delete, patch
-from orchestrator.client.served_kinds import describe_missing_kind, discover_kinds, list_served_kinds
+from orchestrator.client.served_kinds import discover_kinds
 from orchestrator.client.view import View
 from orchestrator.controllers.framework import actions
-from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys
+from orchestrator.controllers.framework.keys import Lookups, WatchedKind, own_keys, owner_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.reconciler import Reconciler
 from orchestrator.controllers.framework.references import ReferenceTracker, find_references
+from orchestrator.controllers.framework.reporting import KnownStatus, StatusReporter
 
 if TYPE_CHECKING:
+    from orchestrator.controllers.framework.applying import Applier
     from orchestrator.controllers.framework.scopes import ByKind
 
+PlanResult = actions.Actions | Awaitable[actions.Actions] | AsyncIterator[actions.Action | None]
 MIN_REQUEUE_SECONDS = 1.0
 """The delay for a ``RequeueAt`` whose time has already passed, so that a faulty plan does not cause a busy loop."""
-MAX_CONDITION_CONFLICTS = 5
-"""How often a list is written again at once. After that, the whole reconcile is repeated with back-off."""
+WAITING_WORKERS = 256
+"""The default of ``workers`` for a plan that waits, so that some slow objects do not hold up the others."""
 
 
-class KnownStatus(NamedTuple):
-    """The latest status that a reconcile has seen."""
+class PlanProgress(msgspec.Struct):
+    """What the actions of one plan have done so far."""
 
-    fields: Object
-    revision: int
-    foreign_changes: frozenset[str] = frozenset()
-    """The fields that other writers have changed since the plan was made."""
+    view: View
+    now: float
+    status: KnownStatus
+    delays: list[float] = []
+    written: set[tuple[str, str, str]] = set()
+    """The label of the kind, the namespace and the name of each object that the caches may show as it was before."""
 
 
 class Controller(Reconciler):
@@ -50,15 +55,27 @@ class Controller(Reconciler):
 
     ``class Certificates(Controller, kind="certificates.example.com/v1")`` with ``owns = ["secrets"]`` and a ``plan`` is
     complete. The class keywords ``namespace="shop"`` and ``labels={"secrets": "app=shop"}`` limit the objects that the
-    controller caches. ``namespace`` may also be a dict by kind.
+    controller caches. ``namespace`` may also be a dict by kind. A subclass may have a constructor with its own
+    parameters, whose arguments come from ``Cluster.run`` or ``run_controllers``.
     """
 
     owns: ClassVar[Sequence[Kind | str]] = ()
     """Kinds whose changes trigger a reconcile of the object that owns them."""
     finalizer: ClassVar[str] = ""
     """The finalizer that is put on every reconciled object, and removed when ``cleanup`` is done; "" for none."""
-    manager: ClassVar[str] = "podium-controller"
-    """The field manager of what ``Apply`` writes."""
+    manager: ClassVar[str] = ""
+    """The field manager of what ``Apply`` writes. By default it consists of the kind and the controller's name."""
+    former_managers: ClassVar[Sequence[str]] = ()
+    """The managers that this controller had before a renaming. ``Apply`` takes over their fields."""
+    timeout_seconds: ClassVar[float] = 60.0
+    """How long an ``async def`` plan or cleanup may wait, until its end or its next ``yield``."""
+
+    def __init__(
+        self, client: Client | None = None, informers: Informers | None = None, recorder: EventRecorder | None = None
+    ) -> None:
+        """Without arguments, the instance is not connected to a cluster. A test can still call its ``plan``."""
+        if client is not None and informers is not None:
+            super().__init__(client, informers, recorder)
 
     def __init_subclass__(
         cls,
@@ -75,6 +92,9 @@ class Controller(Reconciler):
             cls._cache_scopes = (cls._cache_scopes or Scopes()).override(cls.__name__, namespace, labels)
         if kind is not None:
             cls.kind = parse_kind(kind) if isinstance(kind, str) else kind
+        waits = any(iscoroutinefunction(method) or isasyncgenfunction(method) for method in (cls.plan, cls.cleanup))
+        if waits and not any("workers" in vars(base) for base in cls.__mro__ if base is not Reconciler):
+            cls.workers = WAITING_WORKERS
 
     async def start(self) -> None:
         if not self.finalizer and type(self).cleanup is not Controller.cleanup:
@@ -93,9 +113,11 @@ class Controller(Reconciler):
 
     def watches(self) -> Sequence[WatchedKind]:
         """The controller's own kind, the kinds in ``owns``, and the kinds of its ``Reference`` attributes."""
-        owned = self.__list_owned_kinds()
+        owned = list(self._owned_kinds.values())
         keys = owner_keys(self.kind) if self.kind.kind else self._list_owner_keys
         watched = [WatchedKind(self.kind, own_keys), *(WatchedKind(kind, keys) for kind in owned)]
+        if type(self).plan is not Controller.plan:
+            watched += map(self.__obstacles.watch, owned)
         return watched if self.__references is None else [*watched, *self.__references.watch(watched)]
 
     def _list_owner_keys(self, old: View | None, new: View | None) -> list[str]:
@@ -103,12 +125,15 @@ class Controller(Reconciler):
         owners = self.caches.get(self.kind.label, ())
         return [name if (name := key.rpartition("/")[2]) in owners else key for key in owner_keys(self.kind)(old, new)]
 
-    def plan(self, obj: View, observed: Any, now: datetime) -> actions.Actions:
-        """Pure: the actions that bring the cluster to the state that ``obj`` describes."""
+    def plan(self, obj: View, observed: actions.Observed, now: datetime) -> PlanResult:
+        """The actions that bring the cluster to the state that ``obj`` describes.
+
+        A plain method must be pure. An ``async def`` may wait for another system, and must be safe to repeat.
+        """
         raise NotImplementedError(f"{type(self).__name__} defines neither plan nor reconcile")
 
-    def cleanup(self, obj: View, observed: Any, now: datetime) -> actions.Actions:
-        """Pure: the actions before ``obj`` is removed. It is removed once none of them is a requeue."""
+    def cleanup(self, obj: View, observed: actions.Observed, now: datetime) -> PlanResult:
+        """Like ``plan``: the actions before ``obj`` is removed. It is removed once none of them is a requeue."""
         return None
 
     async def reconcile(self, key: str) -> Outcome:
@@ -116,6 +141,7 @@ class Controller(Reconciler):
         view = self.cache(self.kind).get_key(key)
         if view is None or (view.deleting and self.finalizer not in view.meta.finalizers):
             self._reported_generations.pop(key, None)
+            self.__obstacles.forget(key)
             if self.__references is not None:
                 self.__references.forget(key)
             if type(self).reconcile is Controller.reconcile:  # A subclass may count on its own delays.
@@ -123,14 +149,8 @@ class Controller(Reconciler):
             return DONE
         if not view.deleting and self.finalizer and self.finalizer not in view.meta.finalizers:
             return await self._set_finalizers(key, view, [*view.meta.finalizers, self.finalizer])
-        observed = self.__observe(view)
-        now = self.now()
-        decide = self.cleanup if view.deleting else self.plan
-        planned = decide(view, observed, datetime.fromtimestamp(now, UTC))
-        source = f"{type(self).__name__}.{'cleanup' if view.deleting else 'plan'}"
-        planned_actions = actions.list_actions(planned, source)
         try:
-            outcome = await self._perform_actions(key, view, planned_actions, now)
+            outcome = await self.__follow_plan(view)
         except StatusError as error:
             if error.reason != "Conflict":
                 self._discovered_kinds.clear()  # A definition may have been installed or replaced.
@@ -140,12 +160,34 @@ class Controller(Reconciler):
             return await self._set_finalizers(key, view, other_finalizers)
         return outcome
 
+    async def __follow_plan(self, view: View) -> Outcome:
+        progress = PlanProgress(view, self.now(), KnownStatus(view.status, view.revision))
+        self.__obstacles.forget(view.key)
+        decide = self.cleanup if view.deleting else self.plan
+        planned = decide(view, self.__observe(view), datetime.fromtimestamp(progress.now, UTC))
+        source = f"{type(self).__name__}.{'cleanup' if view.deleting else 'plan'}"
+        if isinstance(planned, Awaitable | AsyncGenerator):
+            from orchestrator.controllers.framework.awaiting import iter_awaited_actions
+
+            steps = iter_awaited_actions(planned, source, self.context.clock, self.timeout_seconds)
+            async with aclosing(steps):
+                async for step in steps:
+                    current = self.cache(self.kind).get_key(view.key)
+                    if current is None or current.uid != view.uid:
+                        return requeue_after(0.0)
+                    progress.now = self.now()
+                    await self.__perform_actions(progress, step)
+        else:
+            await self.__perform_actions(progress, actions.list_actions(planned, source))
+        if view.key in self._reported_generations:
+            self._reported_generations[view.key] = (view.uid, view.generation)
+        return requeue_after(min(progress.delays)) if progress.delays else DONE
+
     def __observe(self, view: View) -> actions.Observed:
         references = self.__references
-        unowned = (references and references.added_labels) or ()
-        caches = [cache for label, cache in self.caches.items() if cache.kind != self.kind and label not in unowned]
-        referenced = {} if references is None else references.read(view)
-        return actions.Observed(view.uid, {cache.kind.resource: cache for cache in caches}, referenced=referenced)
+        unowned = {self.kind.label, *((references and references.added_labels) or ())} - self._owned_kinds.keys()
+        caches = {label: cache for label, cache in self.caches.items() if label not in unowned}
+        return actions.Observed(view.uid, caches, referenced={} if references is None else references.read(view))
 
     async def _set_finalizers(self, key: str, view: View, finalizers: list[str]) -> Outcome:
         change = {"metadata": {"resourceVersion": str(view.revision), "finalizers": finalizers or None}}
@@ -158,101 +200,56 @@ class Controller(Reconciler):
         failures = list_failed_writes(await self.write(key, kind, [request]))
         return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
-    async def _perform_actions(self, key: str, view: View, planned: Sequence[actions.Action], now: float) -> Outcome:
-        status = KnownStatus(view.status, view.revision)
-        delays: list[float] = []
+    async def __perform_actions(self, progress: PlanProgress, planned: Sequence[actions.Action]) -> None:
+        view, now = progress.view, progress.now
         reports = [action for action in planned if isinstance(action, actions.SetStatus | actions.SetCondition)]
         for action in planned:
             match action:
-                case actions.Apply(obj, owned):
-                    await self._apply_object(key, view, obj, owned)
+                case actions.Apply(obj):
+                    kind, metadata = await self._resolve_kind(obj), obj["metadata"]
+                    place = _locate_object(kind, metadata.get("namespace") or view.namespace, metadata["name"])
+                    await self._applier.apply(view, kind, action, is_cache_current=place not in progress.written)
+                    progress.written.add(place)
                 case actions.Delete(target):
                     kind = await self._resolve_kind(target.rest)
                     request = delete(kind, target.name, target.namespace, uid=target.uid)
-                    self.expect(key, kind, (await self.client.request(request)).revision)
+                    self.expect(view.key, kind, (await self.client.request(request)).revision)
+                    progress.written.add(_locate_object(kind, target.namespace, target.name))
                 case actions.SetStatus() | actions.SetCondition():
-                    status = await self._report_status(key, view, status, action, now)
+                    progress.status = await self.__reporter.report(view, progress.status, action, now)
                 case actions.Emit(reason, text, warning):
                     kind = msgspec.structs.replace(self.kind, kind=view.rest["kind"])
                     self.event(kind, view, reason, text, warning=warning)
                 case actions.RequeueAt(requeue_time):
-                    delays.append(max(MIN_REQUEUE_SECONDS, requeue_time.timestamp() - now))
+                    progress.delays.append(max(MIN_REQUEUE_SECONDS, requeue_time.timestamp() - now))
                 case actions.RequeueAfter(delay):
-                    delays.append(delay.total_seconds())
+                    progress.delays.append(delay.total_seconds())
                 case _:
                     assert_never(action)
             if reports and action is reports[-1]:
-                self._reported_generations[key] = (view.uid, view.generation)
-        if key in self._reported_generations:
-            self._reported_generations[key] = (view.uid, view.generation)
-        return requeue_after(min(delays)) if delays else DONE
+                self._reported_generations[view.key] = (view.uid, view.generation)
 
-    async def _report_status(
-        self, key: str, view: View, status: KnownStatus, action: actions.SetStatus | actions.SetCondition, now: float
-    ) -> KnownStatus:
-        """A merge patch replaces whole lists, so a patch with a list applies only to the latest known revision."""
-        for conflicts in range(1 + MAX_CONDITION_CONFLICTS):
-            if isinstance(action, actions.SetCondition):
-                condition = conditions.make(action.type, action.holds, action.reason, action.message, now)
-                fields = {"conditions": conditions.put(status.fields.get("conditions") or (), condition)}
-            elif any(_has_list(action.status.get(name)) for name in status.foreign_changes):
-                break  # The plan may have copied the outdated list.
-            else:
-                fields = action.status
-            if _encode_sorted(merge_patch.apply(status.fields, fields)) == _encode_sorted(status.fields):
-                return status
-            # Constant changes of other fields must not starve the write.
-            is_starved = conflicts == MAX_CONDITION_CONFLICTS and status.foreign_changes.isdisjoint(fields)
-            is_conditional = _has_list(fields) and not is_starved
-            try:
-                return await self._patch_status(key, view, status, fields, is_conditional=is_conditional)
-            except StatusError as error:
-                if error.reason != "Conflict" or not is_conditional:
-                    raise
-            # An empty patch returns the current object, and unlike a GET needs no further permission.
-            status = await self._patch_status(key, view, status, {})
-        raise errors.status(409, "Conflict", f"another writer has changed the status of {view.key}")
+    @cached_property
+    def __reporter(self) -> StatusReporter:
+        return StatusReporter(self)
 
-    async def _patch_status(
-        self, key: str, view: View, known: KnownStatus, fields: Object, *, is_conditional: bool = False
-    ) -> KnownStatus:
-        precondition = {"metadata": {"resourceVersion": str(known.revision)}} if is_conditional else {}
-        new = await self._send_status_patch(key, view, {**precondition, "status": fields})
-        changed = {name for name in (*known.fields, *new.fields) if known.fields.get(name) != new.fields.get(name)}
-        return new._replace(foreign_changes=known.foreign_changes | changed.difference(fields))
+    @cached_property
+    def __obstacles(self) -> Lookups:
+        """The objects that have kept each key's latest plan from applying its own."""
+        return Lookups()
 
-    async def _send_status_patch(self, key: str, view: View, change: Object) -> KnownStatus:
-        written = await self.client.patch(self.kind, view.name, view.namespace, change, subresource="status")
-        status = KnownStatus(written.get("status") or {}, int(written["metadata"]["resourceVersion"]))
-        self.expect(key, self.kind, status.revision)
-        return status
+    @cached_property
+    def _applier(self) -> Applier:
+        from orchestrator.controllers.framework.applying import Applier  # No built-in controller applies objects.
 
-    async def _apply_object(self, key: str, view: View, obj: Any, owned: bool) -> None:
-        metadata = {"namespace": view.namespace, **obj.get("metadata", {})}
-        kind = await self._resolve_kind(obj)
-        if owned:
-            if view.namespace and kind.namespaced and metadata["namespace"] not in (view.namespace, "", None):
-                # The garbage collector would delete the object at once.
-                raise ValueError(f"Apply: {view.key} cannot own an object in another namespace; pass owned=False")
-            metadata["ownerReferences"] = [build_controller_reference(view)]
-        try:
-            written = await self.client.apply(kind, {**obj, "metadata": metadata}, manager=self.manager)
-        except StatusError as error:
-            served = await list_served_kinds(self.client, kind) if error.code in (403, 404) else None
-            if served is not None and all(other.resource != kind.resource for other in served):
-                raise errors.status(404, "NotFound", f"Apply: {describe_missing_kind(kind, served)}") from error
-            raise
-        if (cache := self.caches.get(kind.label)) is None or cache.follows(written["metadata"]):
-            self.expect(key, kind, int(written["metadata"]["resourceVersion"]))
-        elif owned and any(other.label == kind.label for other in self.__list_owned_kinds()):
-            raise ValueError(
-                f"Apply: {type(self).__name__} would never observe {kind.label}/{metadata['name']}, "
-                f"which is outside its limits: {cache.scope}"
-            )
+        return Applier(self, self.__obstacles)
 
-    def __list_owned_kinds(self) -> list[Kind]:
+    @cached_property
+    def _owned_kinds(self) -> dict[str, Kind]:
+        """By label."""
         owns = [self.owns] if isinstance(self.owns, str) else self.owns
-        return [parse_kind(kind) if isinstance(kind, str) else kind for kind in owns]
+        kinds = {kind.label: kind for kind in (parse_kind(kind) if isinstance(kind, str) else kind for kind in owns)}
+        return {label: self.kind if label == self.kind.label else kind for label, kind in kinds.items()}
 
     @cached_property
     def _discovered_kinds(self) -> dict[str, dict[str, Kind]]:
@@ -277,13 +274,8 @@ class Controller(Reconciler):
         return Kind(group, version, name.lower() + "s", name)
 
 
-def _has_list(value: object) -> bool:
-    return any(map(_has_list, value.values())) if isinstance(value, Mapping) else isinstance(value, list | tuple)
-
-
-def _encode_sorted(value: Object) -> bytes:
-    """The value as JSON, in which a tuple equals a list and ``True`` differs from ``1``."""
-    return msgspec.json.encode(value, enc_hook=dict, order="sorted")
+def _locate_object(kind: Kind, namespace: str, name: str) -> tuple[str, str, str]:
+    return kind.label, namespace if kind.namespaced else "", name
 
 
 def _find_watched_kind(caches: Sequence[Cache], name: str) -> Kind | None:

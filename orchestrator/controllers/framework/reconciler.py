@@ -7,7 +7,7 @@ failed key is retried with back-off, and ``freshness`` holds a key back until th
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -116,6 +116,8 @@ class Reconciler(Actor):
         self._last_error = ""
         self._retry_reasons: dict[str, str] = {}
         """By key: why its latest reconcile has failed."""
+        self._observe_reconcile: Callable[[str, Exception | None], None] | None = None
+        """Is called after each reconcile with its key and its exception. A cluster in a test sets it."""
 
     # -- for subclasses to define ---------------------------------------------------------------------------------
 
@@ -322,15 +324,24 @@ class Reconciler(Actor):
             outcome = self._require_outcome(await self.reconcile(key))
         except (StatusError, TransportError) as failure:
             outcome = retry(str(failure))
+            self._report_failure(key, failure)
         except Exception as failure:
+            self._report_failure(key, failure)
             self._crashed += 1
             self.context.log.exception("reconcile crashed", controller=type(self).__name__, key=key)
             reason = f"{type(failure).__name__}: {failure}"
             RECONCILE.report_failure(reason, subject=f"{type(self).__name__} {key}")
             return retry(reason)
+        else:
+            if self._observe_reconcile is not None:
+                self._observe_reconcile(key, None)
         if self._crashed:
             RECONCILE.report_success(subject=f"{type(self).__name__} {key}")
         return outcome
+
+    def _report_failure(self, key: str, failure: Exception) -> None:
+        if self._observe_reconcile is not None:
+            self._observe_reconcile(key, failure)
 
     def _require_outcome(self, result: object) -> Outcome:
         if isinstance(result, Outcome):

@@ -7,6 +7,7 @@ Kubernetes cluster (``run_controllers``, ``podium controller``), and in a test (
 import os
 import socket
 from collections.abc import Callable, Iterator
+from functools import partial
 from importlib.metadata import entry_points
 from typing import Any
 
@@ -22,8 +23,10 @@ from orchestrator.client.kubeconfig import ClusterAccess, load_kubeconfig
 from orchestrator.client.messages import InformerRequest
 from orchestrator.client.recorder import EventRecorder, EventWriter
 from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.creation import create_controller, select_arguments
 
 ENTRY_POINTS = "podium.controllers"
+EVENT_SOURCE = "podium-controllers"
 RESTARTS = Intensity(restarts=100, within=10.0)
 BACKOFF = Backoff(initial=0.05, maximum=10.0)
 MAILBOX = Mailbox(capacity=4096)
@@ -43,19 +46,22 @@ def iter_installed_controllers() -> Iterator[tuple[str, type[Controller]]]:
         yield entry.name, controller
 
 
-async def run_controllers(*controllers: type[Controller], access: ClusterAccess | None = None, lease: str = "") -> None:
+async def run_controllers(
+    *controllers: type[Controller], access: ClusterAccess | None = None, lease: str = "", **arguments: Any
+) -> None:
     """Run controllers against a cluster until cancelled; by default the cluster that kubectl uses.
 
     With ``lease`` (``namespace/name``) several processes may run this, and only the holder of the Lease reconciles.
-    Raises ``KubeconfigError``.
+    Each constructor gets those ``arguments`` that it names. Raises ``KubeconfigError`` and ``TypeError``.
     """
     from orchestrator.client.https import HttpTransport  # The daemon imports this module, but needs no HTTP client.
 
+    selections = list(zip(controllers, select_arguments(controllers, arguments), strict=True))
     transport = HttpTransport(access or load_kubeconfig())
     client = Client(transport)
     try:
         async with System("controllers", intensity=RESTARTS) as system:
-            for spec in await _build_controller_specs(system, client, controllers, lease):
+            for spec in await _build_controller_specs(system, client, selections, lease):
                 await system.spawn(spec)
             await anyio.sleep_forever()
     finally:
@@ -63,29 +69,23 @@ async def run_controllers(*controllers: type[Controller], access: ClusterAccess 
 
 
 async def _build_controller_specs(
-    system: System, client: Client, controllers: tuple[type[Controller], ...], lease: str | None
+    system: System, client: Client, controllers: list[tuple[type[Controller], dict[str, Any]]], lease: str | None
 ) -> list[ChildSpec]:
     async def spawn_informer(make: Callable[[], Informer], name: str) -> Ref[InformerRequest]:
         return await system.spawn(_build_child_spec(make, name))
 
     informers = Informers(client, spawn_informer)
     events = await system.spawn(
-        child(lambda: EventWriter(client, "podium-controllers"), name="events", mailbox=EVENTS_MAILBOX, backoff=BACKOFF)
+        child(lambda: EventWriter(client, EVENT_SOURCE), name="events", mailbox=EVENTS_MAILBOX, backoff=BACKOFF)
     )
     recorder = EventRecorder(events)
     specs = [
         _build_child_spec(
-            _build_controller_factory(controller, client, informers, recorder), controller.__name__.lower()
+            partial(create_controller, controller, client, informers, recorder, arguments), controller.__name__.lower()
         )
-        for controller in controllers
+        for controller, arguments in controllers
     ]
     return [_wrap_in_leader_election(client, informers, lease, spec) if lease else spec for spec in specs]
-
-
-def _build_controller_factory(
-    controller: type[Controller], client: Client, informers: Informers, recorder: EventRecorder
-) -> Callable[[], Controller]:
-    return lambda: controller(client, informers, recorder)
 
 
 def _build_child_spec(make: Callable[[], Any], name: str) -> ChildSpec:

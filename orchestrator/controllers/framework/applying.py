@@ -1,0 +1,204 @@
+"""Performs ``Apply``: refuses the objects of others, takes over the fields of former managers, and skips no-ops.
+
+An owned object is written only at the revision at which its owner was checked, so that no race can overwrite another's.
+"""
+
+from hashlib import sha256
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.bounded_cache import BoundedDict
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.meta import controller_of
+from orchestrator.client import refused_apply
+from orchestrator.client.kinds import Kind, is_custom_group
+from orchestrator.client.metrics.components import list_components
+from orchestrator.client.protocol import Options
+from orchestrator.client.recorder import WARNING, build_involved_object
+from orchestrator.client.served_kinds import describe_missing_kind, list_served_kinds
+from orchestrator.client.view import View
+from orchestrator.controllers.framework import managers
+from orchestrator.controllers.framework.actions import Apply
+from orchestrator.controllers.framework.keys import Lookups
+from orchestrator.controllers.framework.ownership import build_controller_reference
+from orchestrator.controllers.framework.unchanged import find_applied_entry, is_unchanged
+
+if TYPE_CHECKING:
+    from orchestrator.controllers.framework.controller import Controller
+
+MAX_CONFLICTS = 5
+"""How often an apply is repeated at once. The last attempt requires only the object's uid, so that it cannot starve."""
+NO_REVISION = str(2**63 - 1)
+"""No object has this resource version. An apply that requires it creates a missing object, and changes no other."""
+MAX_REMEMBERED = 65_536
+"""The limit for remembered results and warnings. Forgetting one costs one request."""
+DRY_RUN = Options(dry_run=True)
+
+
+class Applier:
+    """Applies objects for one controller. ``obstacles`` queues a key when the object that was in its way changes."""
+
+    def __init__(self, controller: Controller, obstacles: Lookups) -> None:
+        self._controller = controller
+        self._obstacles = obstacles
+        default = managers.build_default_manager(controller.kind, controller.context.path.rpartition("/")[2])
+        self.manager = controller.manager or default
+        names = controller.former_managers
+        former = {names} if isinstance(names, str) else set(names)
+        self._former_managers = {*former, default if controller.manager else managers.SHARED_MANAGER} - {self.manager}
+        self._results: BoundedDict[bytes, None] = BoundedDict(MAX_REMEMBERED)
+        """A hash of each manifest with its result, if the server's defaults hide that the two match."""
+        self._warned_at: BoundedDict[tuple[str, int, str], float] = BoundedDict(MAX_REMEMBERED)
+
+    async def apply(self, owner: View, kind: Kind, action: Apply, *, is_cache_current: bool) -> None:
+        """Raises ``StatusError``. ``is_cache_current`` is false if this plan has already written the object."""
+        manifest = _build_manifest(owner, kind, action)
+        try:
+            live = await self._write_manifest(owner, kind, manifest, action, is_cache_current=is_cache_current)
+        except StatusError as error:
+            served = await list_served_kinds(self._controller.client, kind) if error.code in (403, 404) else None
+            if served is not None and all(other.resource != kind.resource for other in served):
+                raise errors.status(404, "NotFound", f"Apply: {describe_missing_kind(kind, served)}") from error
+            raise
+        self._warn_of_stranded_fields(owner, kind, live)
+        controller, metadata = self._controller, live["metadata"]
+        if (cache := controller.caches.get(kind.label)) is None or cache.follows(metadata):
+            controller.expect(owner.key, kind, int(metadata["resourceVersion"]))
+        elif action.owned and kind.label in controller._owned_kinds:
+            raise ValueError(
+                f"Apply: {type(controller).__name__} would never observe {kind.label}/{metadata['name']}, "
+                f"which is outside its limits: {cache.scope}"
+            )
+
+    async def _write_manifest(
+        self, owner: View, kind: Kind, manifest: Object, action: Apply, *, is_cache_current: bool
+    ) -> Object:
+        """Returns the object as it is afterwards."""
+        metadata, cache = manifest["metadata"], self._controller.caches.get(kind.label)
+        if is_cache_current and cache is not None and cache.kind.version == kind.version and cache.follows(metadata):
+            cached = cache.get(metadata.get("namespace", ""), metadata["name"])
+            live = None if cached is None else cached.object
+        else:
+            live = await self._fetch_object(kind, metadata)
+        conflicts = 0
+        while True:
+            if live is not None and action.owned:
+                self._require_ownership(owner, kind, live, may_adopt=action.adopt)
+            try:
+                if live is None:
+                    return await self._send_manifest(kind, manifest, {"resourceVersion": NO_REVISION})
+                live = await self._take_over_fields(kind, live)
+                if self._is_applied(kind, manifest, live):
+                    return live
+                field = "uid" if conflicts == MAX_CONFLICTS else "resourceVersion"
+                precondition = {field: live["metadata"][field]} if action.owned else {}
+                return await self._send_manifest(kind, manifest, precondition)
+            except StatusError as error:
+                if error.code != 409 or conflicts == MAX_CONFLICTS:
+                    raise
+            conflicts += 1
+            live = await self._fetch_object(kind, metadata)
+
+    async def _fetch_object(self, kind: Kind, metadata: Object) -> Object | None:
+        """An empty patch returns the current object, and unlike a GET needs no further permission."""
+        name, namespace = metadata["name"], metadata.get("namespace", "")
+        try:
+            return await self._controller.client.patch(kind, name, namespace, {}, options=DRY_RUN)
+        except StatusError as error:
+            if error.code != 404:
+                raise
+            return None
+
+    async def _send_manifest(self, kind: Kind, manifest: Object, precondition: Object) -> Object:
+        conditional = {**manifest, "metadata": {**precondition, **manifest["metadata"]}}
+        written = await self._controller.client.apply(kind, conditional, manager=self.manager)
+        if not self._is_applied(kind, manifest, written):
+            self._results.put(self._hash_result(manifest, written), None)
+        return written
+
+    def _is_applied(self, kind: Kind, manifest: Object, live: Object) -> bool:
+        return (
+            is_unchanged(manifest, live, self.manager, is_custom=is_custom_group(kind.group))
+            or self._hash_result(manifest, live) in self._results
+        )
+
+    def _hash_result(self, manifest: Object, live: Object) -> bytes:
+        content = {name: value for name, value in live.items() if name != "status" or name in manifest}
+        content["metadata"] = {**live["metadata"], "resourceVersion": None, "managedFields": None}
+        fields = (find_applied_entry(live, self.manager) or {}).get("fieldsV1")
+        return sha256(msgspec.json.encode([manifest, content, fields], order="sorted")).digest()
+
+    def _require_ownership(self, owner: View, kind: Kind, live: Object, *, may_adopt: bool) -> None:
+        metadata = live["metadata"]
+        if any(reference["uid"] == owner.uid for reference in metadata.get("ownerReferences") or ()):
+            return
+        other = controller_of(metadata)
+        if other is None and may_adopt and "deletionTimestamp" not in metadata:
+            return
+        owner_title = f"{owner.rest['kind'].lower()}/{owner.name}"
+        message = f"{kind.kind.lower()}/{metadata['name']} already exists, and {owner_title} does not own it"
+        if other is not None:
+            title = f"{other['kind'].lower()}/{other['name']}"
+            message += f": it belongs to {'an earlier ' * (title == owner_title)}{title}"
+        refusal = refused_apply.RefusedApply(kind, metadata.get("namespace", ""), metadata["name"], owner.generation)
+        if (cache := self._controller.caches.get(kind.label)) is not None:
+            self._obstacles.get_object(owner.key, cache, f"{refusal.namespace}/{refusal.name}".lstrip("/"))
+        annotations = {refused_apply.ANNOTATION: msgspec.json.encode(refusal).decode()}
+        generation = f" (generation {owner.generation})" * (owner.generation > 1)  # Equal messages share one Event.
+        self._warn(owner, refused_apply.REASON, message + generation, annotations)
+        raise errors.status(409, "AlreadyExists", f"Apply: {message}")
+
+    async def _take_over_fields(self, kind: Kind, live: Object) -> Object:
+        """An apply removes only the fields that its own manager has applied before."""
+        former = self._former_managers.intersection(managers.list_appliers(live))
+        if not former or not (former := former - self._list_running_managers()):
+            return live
+        metadata = live["metadata"]
+        entries = managers.transfer_fields(live, former, self.manager)
+        change = {"metadata": {"resourceVersion": metadata["resourceVersion"], "managedFields": entries}}
+        return await self._controller.client.patch(kind, metadata["name"], metadata.get("namespace", ""), change)
+
+    def _warn_of_stranded_fields(self, owner: View, kind: Kind, live: Object) -> None:
+        """Another manager may be this controller before a renaming, or a controller in another process."""
+        controller = self._controller
+        others = [name for name in managers.list_appliers(live) if name != self.manager]
+        for name in others:
+            if managers.may_be_former_manager(name, controller.kind) and name not in self._list_running_managers():
+                message = (
+                    f"{kind.kind.lower()}/{live['metadata']['name']} has fields of the manager {name}, which "
+                    f"{type(controller).__name__} will not remove. If that was its name, add it to former_managers. "
+                    "If it is another controller, give that controller a manager."
+                )
+                self._warn(owner, "UnknownManager", message)
+
+    def _list_running_managers(self) -> set[str]:
+        from orchestrator.controllers.framework.controller import Controller
+
+        components = list_components(self._controller.context.system)
+        return {other._applier.manager for other in components if isinstance(other, Controller)}
+
+    def _warn(self, owner: View, reason: str, message: str, annotations: dict[str, str] | None = None) -> None:
+        controller, subject = self._controller, (owner.uid, owner.generation, message)
+        now = controller.context.clock.monotonic()
+        if subject not in self._warned_at or now - self._warned_at[subject] >= refused_apply.RENEWAL_SECONDS:
+            self._warned_at.put(subject, now, len(message))
+            about = build_involved_object(msgspec.structs.replace(controller.kind, kind=owner.rest["kind"]), owner)
+            controller.recorder.event(about, WARNING, reason, message, annotations=annotations)
+            controller.context.log.warning(message, key=owner.key)
+
+
+def _build_manifest(owner: View, kind: Kind, action: Apply) -> Object:
+    """The object to send, in JSON's types."""
+    metadata = dict(action.object["metadata"])
+    namespace = metadata.pop("namespace", None) or owner.namespace
+    if kind.namespaced and namespace:
+        metadata["namespace"] = namespace
+    if action.owned:
+        if owner.namespace and kind.namespaced and namespace != owner.namespace:
+            # The garbage collector would delete the object at once.
+            raise ValueError(f"Apply: {owner.key} cannot own an object in another namespace; pass owned=False")
+        metadata["ownerReferences"] = [build_controller_reference(owner)]
+    return msgspec.json.decode(msgspec.json.encode({**action.object, "metadata": metadata}, enc_hook=dict), type=dict)
