@@ -37,7 +37,7 @@ from orchestrator.embedding import https_setup
 from orchestrator.embedding.errors import NotDeterministic
 from orchestrator.embedding.members import Membership
 from orchestrator.embedding.runtime import EmbeddedRuntime
-from orchestrator.embedding.verbs import ClusterVerbs, warn_about_unused_rules
+from orchestrator.embedding.verbs import ClusterVerbs, describe_real_runtime
 from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.runtime.runtime import MachineInfo
@@ -163,7 +163,8 @@ class Cluster(ClusterVerbs):
             "seed": _resolve_seed(seed, loop),
             "machine": _build_machine(cpu, memory),
         }
-        warn_about_unused_rules(behaviours, runtime)
+        if behaviours and runtime != "simulated":
+            raise ConfigError("behaviours", describe_real_runtime(runtime))
         with ExitStack() as cleanup:
             config = _prepare_data_dir(config, cleanup, is_disposable=is_disposable)
             if serve:

@@ -68,3 +68,21 @@ class NoSuchServiceAccount(LookupError):
 
     def __str__(self) -> str:
         return f"there is no ServiceAccount {self.name} in the namespace {self.namespace}; apply it first"
+
+
+class ControllerLoop(RuntimeError):
+    """A controller reconciles an object without end, so that virtual time cannot go on. ``write`` may be empty."""
+
+    def __init__(self, controller: str, subject: str, write: str) -> None:
+        super().__init__(controller, subject, write)
+        self.controller = controller
+        self.subject = subject
+        self.write = write
+
+    def __str__(self) -> str:
+        cause = (
+            f"Each reconcile causes the next one by a write such as: {self.write}. A plan must stop changing objects"
+            if self.write
+            else "Its last reconcile wrote nothing. Check that a requeue has a delay, and what else changes the object"
+        )
+        return f"{self.controller} was stopped, because it reconciles {self.subject} in an endless loop. {cause}."

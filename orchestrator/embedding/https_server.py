@@ -1,6 +1,7 @@
 """The HTTPS port of an embedded cluster: its clients are hit by the same faults as the components."""
 
 import asyncio
+import re
 import socket
 from collections.abc import Callable
 from contextvars import ContextVar
@@ -14,6 +15,7 @@ from actors.patterns.tasks import RequestTasks
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apiserver.http.delete_query import EMPTY_POLICY_WARNING, IGNORED_QUERY_WARNING
 from orchestrator.apiserver.http.limits.bodies import read_body
 from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.apiserver.http.routing import Access, Exchange, Handler, Middleware, Route
@@ -30,6 +32,7 @@ from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
 from orchestrator.embedding.injection.http_streams import SESSION_SUBRESOURCES, HttpStream, drop_request
 from orchestrator.embedding.injection.links import SimulatedLinks
 from orchestrator.embedding.request_log import RequestLog
+from orchestrator.embedding.response_notices import ResponseNotices
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 from orchestrator.embedding.virtual_time.guest import GuestGroup
 from orchestrator.embedding.virtual_time.idle import IdleHeartbeats
@@ -40,6 +43,7 @@ from orchestrator.store.protocol import Changes, WatchFrame
 
 STREAMING_SUBRESOURCES = (*SESSION_SUBRESOURCES, "proxy")
 """Streaming subresources, whose requests do not go through ``ask``."""
+WARNINGS_WITH_OWN_NOTICES = (IGNORED_QUERY_WARNING, EMPTY_POLICY_WARNING)
 DECODED_REQUEST: ContextVar[Request | None] = ContextVar("decoded", default=None)
 """The decoded form of the request that the current task answers."""
 IS_GUEST_REQUEST: ContextVar[bool] = ContextVar("of_guest", default=False)
@@ -128,6 +132,7 @@ class EmbeddedServer(HttpServer):
         """The pause of the heartbeats, which each request ends."""
         self.get_record: Callable[[], RunRecord] = RunRecord
         """Returns the record that gets the mistakes of clients."""
+        self.notices: ResponseNotices | None = None
         self._in_flight = 0
         self._request_log = asked
         self._start_time = began
@@ -209,15 +214,29 @@ class EmbeddedServer(HttpServer):
         try:
             response = await self._serve_with_faults(call, call_next, exchange)
             code = response.status
+            self._record_notices(call, response)
             return response
         except StatusError as error:
             code = error.code
+            if self.notices is not None:
+                self.notices.record_refusal(call.user, error.message)
             raise
         finally:
             if pause_time:
                 self.rest(REACTION_SECONDS)
             if call.requests[0].verb != Verb.WATCH or code >= 400:
                 self._request_log.add(at, call, code, DECODED_REQUEST.get())
+
+    def _record_notices(self, call: ClientCall, response: web.StreamResponse) -> None:
+        if self.notices is None:
+            return
+        if response.status == 403 and isinstance(body := getattr(response, "body", None), bytes):
+            # JSON escapes the quotes of the message, and protobuf has the message as it is.
+            self.notices.record_refusal(call.user, body.decode(errors="replace").replace('\\"', '"'))
+        if headers := response.headers.getall("Warning", ()):
+            texts = (re.sub(r"\\(.)", r"\1", header.partition('"')[2][:-1]) for header in headers)
+            warnings = [text for text in texts if not text.startswith(WARNINGS_WITH_OWN_NOTICES)]
+            self.notices.record_warnings(call.requests[0].target, warnings)
 
     async def _serve_with_faults(self, call: ClientCall, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
         """Answer a request with the faults that are in force."""

@@ -1,4 +1,4 @@
-"""A log of the requests that HTTPS clients sent to a cluster, for tests of these clients."""
+"""A log of the requests that HTTPS clients and the program's controllers sent to a cluster, for their tests."""
 
 from collections import deque
 from collections.abc import Iterator

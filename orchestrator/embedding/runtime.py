@@ -1,12 +1,14 @@
 """The runtime that a ``Cluster`` holds: it starts in real or virtual time, and waits until the cluster is usable."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import AbstractContextManager, ExitStack, nullcontext
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Never
 
-from actors import Clock, Ref
+import msgspec
+
+from actors import Actor, ChildSpec, Clock, Ref
 from actors.log import Log
 from actors.patterns.tasks import RequestTasks
 from actors.testing.loop import DeterministicLoop
@@ -23,8 +25,11 @@ from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.owner_labels import PODMAN_MARKER
 from orchestrator.cluster.specs import run_stop_steps
+from orchestrator.controllers.registry import CONTROLLERS
+from orchestrator.embedding.errors import ControllerLoop
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes, ControlledCluster
 from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
+from orchestrator.embedding.response_notices import NoticingTransport
 from orchestrator.embedding.virtual_time.advancing_transport import TimeAdvancingTransport
 from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
 from orchestrator.embedding.virtual_time.idle import QUIET_SECONDS, RECOVERY_SECONDS, IdleHeartbeats, IdlenessMonitor
@@ -49,6 +54,13 @@ START_SECONDS = 30.0
 log = Log(name="orchestrator.embedding")
 
 
+class StoppedController(Actor):
+    """Runs in place of a built-in controller that is turned off, also after a restart of its supervisor."""
+
+    async def receive(self, message: object) -> None:
+        return None
+
+
 class EmbeddedRuntime(FaultyCluster):
     """The wiring of ``cluster``, which answers the HTTPS routes for time and faults. None of it is public API."""
 
@@ -71,7 +83,11 @@ class EmbeddedRuntime(FaultyCluster):
         self._system_pods = system_pods
         self.rules = tuple(rules)
         self.own_controllers: list[Ref[Never]] = []
-        """The controllers that the program runs, the oldest first."""
+        """The controllers that the program runs and their Event writers, the oldest first."""
+        self.controller_loop: ControllerLoop | None = None
+        """The error that the next method which lets time pass raises."""
+        self.stopped_controllers: set[str] = set()
+        """The built-in controllers that the program has turned off."""
         self.disposable_dir: Path | None = None
         """The data directory, if the program has named none."""
         self.cleanup = ExitStack()
@@ -130,19 +146,30 @@ class EmbeddedRuntime(FaultyCluster):
         server.switches = ClusterControlRoutes(self.cluster, lambda: self.record)
         return server
 
-    def let_time_pass(self) -> AbstractContextManager[None]:
-        """Within this context virtual time advances; real time always does."""
+    @contextmanager
+    def let_time_pass(self) -> Iterator[None]:
+        """Within this context virtual time advances; real time always does. Raises ``ControllerLoop`` at its end."""
+        with self._run_clock():
+            yield
+        self.raise_controller_loop()
+
+    def raise_controller_loop(self) -> None:
+        loop, self.controller_loop = self.controller_loop, None
+        if loop is not None:
+            raise loop
+
+    def _run_clock(self) -> AbstractContextManager[None]:
         clock = self.injected_clock
         return clock.passing() if isinstance(clock, VirtualClock) else nullcontext()
 
     def request_time_context(self) -> AbstractContextManager[None]:
         """The context for the API requests of verbs such as ``apply``. Virtual time advances in it as in
         ``let_time_pass``, unless the cluster serves HTTPS: its HTTPS clients run in real time."""
-        return nullcontext() if self.config.listen is not None else self.let_time_pass()
+        return nullcontext() if self.config.listen is not None else self._run_clock()
 
     async def _stop_components(self) -> None:
         try:
-            with self.let_time_pass():
+            with self._run_clock():
                 guard_steps = [] if self._guard is None else [self._guard.stop]
                 await run_stop_steps(self.guests.stop, *guard_steps, self.watch_tasks.close, super()._stop_components)
             if self.disposable_dir is not None and not self.node_factory.keep_containers:
@@ -176,9 +203,27 @@ class EmbeddedRuntime(FaultyCluster):
         if self._idle is not None:
             await self.system.spawn(IdlenessMonitor, self._idle, name="idleness")
             self.informers.on_subscribe = self._wake_for_subscriber
-        admin_transport = self._wrap_in_waking(MailboxTransport(self.api, ADMIN_IDENTITY))
+        admin_transport = self.wrap_in_waking(MailboxTransport(self.api, ADMIN_IDENTITY))
+        admin_transport = NoticingTransport(admin_transport, self.response_notices, self.usable.is_set)
         self.client = Client(TimeAdvancingTransport(admin_transport, self.request_time_context))
         await self._wait_until_usable()
+
+    def _build_controller_spec(self, name: str) -> ChildSpec:
+        spec = super()._build_controller_spec(name)
+        make: Any = spec.factory
+        return msgspec.structs.replace(
+            spec, factory=lambda *args: StoppedController() if name in self.stopped_controllers else make(*args)
+        )
+
+    async def switch_controller(self, name: str, *, is_running: bool) -> None:
+        """Turn a built-in controller on or off. Raises ``ValueError``."""
+        if name not in (names := [entry.name for entry in CONTROLLERS]):
+            raise ValueError(f"expected one of the controllers {', '.join(sorted(names))}, found {name!r}")
+        if is_running == (name in self.stopped_controllers):
+            self.stopped_controllers ^= {name}
+            with self.request_time_context():
+                await self.stop_controller(name)
+                await self.start_controller(name)
 
     def _is_simulated_in_virtual_time(self) -> bool:
         return self.is_virtual and self.node_factory.runtime == "simulated" and not self.config.member

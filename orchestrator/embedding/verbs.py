@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import builtins
-import warnings
 from collections import Counter, deque
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Mapping, Sequence
 from contextlib import closing, suppress
@@ -60,6 +59,7 @@ from orchestrator.embedding.objects.selection import build_label_selector, choos
 from orchestrator.embedding.objects.watch import Watch
 from orchestrator.embedding.request_log import LoggedRequest
 from orchestrator.embedding.runtime import EmbeddedRuntime
+from orchestrator.embedding.service_accounts import ServiceAccount, fetch_identity
 from orchestrator.embedding.unmet import Evidence, Unmet
 from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.virtual_time.handlers import describe_running_handlers
@@ -67,6 +67,7 @@ from orchestrator.embedding.virtual_time.wait_extension import WaitExtension
 from orchestrator.embedding.wait_pauses import POLL_SECONDS, WaitPauses
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.kubelet.runtime.behaviour import Rule, describe_rule
+from orchestrator.kubelet.runtime.notices import Cause
 
 if TYPE_CHECKING:
     from orchestrator.controllers.framework.controller import Controller
@@ -124,6 +125,8 @@ class ClusterVerbs:
     ) -> None:
         self._runtime.explain_failure(error)
         await self._runtime.__aexit__(kind, error, traceback)
+        if error is None:
+            self._runtime.raise_controller_loop()
 
     @cached_property
     def _webhook_servings(self) -> builtins.list[WebhookServing]:
@@ -318,7 +321,8 @@ class ClusterVerbs:
                     if goal == "deleted":
                         self._forget_deletions(deletions)
                         return None
-                    if not obstacle and await has_lost_ready_pods(self.client, kind, obj):
+                    is_maintained = kind.kind.lower() not in self._runtime.stopped_controllers
+                    if not obstacle and is_maintained and await has_lost_ready_pods(self.client, kind, obj):
                         obstacle = "its status counts pods that are no longer ready"
                     if not (obstacle and relies_on_status(is_met, obj)):
                         return obj
@@ -341,6 +345,7 @@ class ClusterVerbs:
             obstacle = "it returns None, and a goal must return a true value"
         key = f"{namespace or self.namespace}/{name}" if kind.namespaced else name
         problems = describe_stalled_controllers(self.system) + describe_failing_controllers(self.system, kind, key)
+        problems += [f"account {text}" for text in self._runtime.record.list_texts(Cause.PERMISSION)]
         handlers = describe_running_handlers(self._runtime.guests.list_loops()) if self.virtual else ()
         evidence = msgspec.structs.replace(evidence, obstacle=obstacle, controllers=problems, handlers=handlers)
         raise Unmet(kind_names.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
@@ -372,7 +377,7 @@ class ClusterVerbs:
         return set_kubeconfig_namespace(self._runtime.pki.kubeconfig, namespace or self.namespace)
 
     def list_requests(self, who: str = "*", *, verb: str = "*", path: str = "*") -> builtins.list[LoggedRequest]:
-        """The latest requests of HTTPS clients, oldest first. The patterns match as they do for faults."""
+        """The latest requests of HTTPS clients and of ``run``, oldest first. The patterns match as for faults."""
         return list(self._runtime.request_log.find(who, verb, path))
 
     async def beside(self, program: Coroutine[Any, Any, Any], *, end: Callable[[], object] | None = None) -> Guest:
@@ -562,16 +567,40 @@ class ClusterVerbs:
         return self._runtime.node_names()
 
     def behave(self, *rules: Rule) -> None:
-        """Set how containers behave from now on, in place of earlier rules; the first matching rule applies."""
-        warn_about_unused_rules(rules, self._runtime.node_factory.runtime)
+        """Set how containers behave from now on, in place of earlier rules; the first matching rule applies.
+
+        Raises ``ValueError`` unless the nodes are simulated.
+        """
+        if rules and (runtime := self._runtime.node_factory.runtime) != "simulated":
+            raise ValueError(f"behave: {describe_real_runtime(runtime)}")
         for rule in (rule for rule in self._runtime.rules if rule not in rules):
             self._runtime.record.replace_rule(describe_rule(rule))
         self._runtime.behave(*rules)
 
-    async def run(self, controller: type[Controller], name: str = "") -> Ref[Any]:
-        """Run the program's own controller beside the built-in ones. It has an administrator's rights."""
-        self._runtime.own_controllers.append(ref := await self._runtime.run(controller, name))
-        return ref
+    async def run(
+        self, controller: type[Controller], name: str = "", *, service_account: str = "", **arguments: Any
+    ) -> Ref[Any]:
+        """Run the program's own controller beside the built-in ones. ``arguments`` go to its constructor.
+
+        It has the rights of ``service_account`` (``NAME`` or ``NAMESPACE/NAME``), by default an administrator's. Faults
+        and ``list_requests`` know it by ``name``, by default that of its class in lower case.
+        """
+        from orchestrator.embedding.own_controllers.hosting import start_own_controller
+
+        identity = ADMIN_IDENTITY
+        if service_account:
+            identity = await fetch_identity(self.client, ServiceAccount.parse(service_account, self.namespace))
+            self._runtime.response_notices.operator_users.add(identity.user)
+        name = name or controller.__name__.lower()
+        return await start_own_controller(self._runtime, controller, name, identity, arguments)
+
+    async def stop_controller(self, name: str) -> None:
+        """Turn off a built-in controller, such as "deployment", so that the program can write statuses in its place."""
+        await self._runtime.switch_controller(name, is_running=False)
+
+    async def start_controller(self, name: str) -> None:
+        """Turn a built-in controller on again."""
+        await self._runtime.switch_controller(name, is_running=True)
 
     # Time
 
@@ -651,7 +680,5 @@ def get_runtime(cluster: ClusterVerbs) -> EmbeddedRuntime:
     return cluster._runtime
 
 
-def warn_about_unused_rules(rules: Sequence[Rule], runtime: str) -> None:
-    """Warn the caller of a public method that only simulated containers follow ``rules``."""
-    if rules and runtime != "simulated":
-        warnings.warn(f"behaviours have no effect on the nodes with the runtime {runtime}", stacklevel=3)
+def describe_real_runtime(runtime: str) -> str:
+    return f"only simulated containers follow rules, found the runtime {runtime}; let the container's program do that"

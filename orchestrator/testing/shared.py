@@ -54,6 +54,7 @@ class Checkpoint:
         self._unreachable_nodes = self._find_unreachable_nodes()
         self._powered_off = set(runtime.off)
         self._controller_count = len(runtime.own_controllers)
+        self._stopped_controllers = set(runtime.stopped_controllers)
         self._guest_count = len(runtime.guests)
         self._watch_tasks = set(runtime.watch_tasks)
 
@@ -69,6 +70,8 @@ class Checkpoint:
                 await self._restore_faults()
             while len(runtime.own_controllers) > self._controller_count:
                 await runtime.system.stop_actor(runtime.own_controllers.pop())
+            for name in sorted(runtime.stopped_controllers ^ self._stopped_controllers):
+                await runtime.switch_controller(name, is_running=name not in self._stopped_controllers)
             await runtime.guests.stop(keep=self._guest_count)
 
     async def _restore_faults(self) -> None:

@@ -37,6 +37,7 @@ def list_refused_arguments(options):
         "clock": names & {"runtime", "data_dir"} or ("seed" in names and options.get("clock") == "auto"),
         "seed": names & {"runtime", "data_dir", "serve"},
         "load_balancer_addresses": is_real,
+        "behaviours": is_real,
         "service_cidr": is_real and "," in options.get("service_cidr", ""),
     }
     return [name for name in names if refusals.get(name)]
@@ -56,7 +57,6 @@ def test_every_argument_has_a_value_here_and_a_row_in_the_reference():
     assert list(dict(ARGUMENTS)) == names == re.findall(r"(?m)^ *\| ``(\w+)`` \|", Cluster.__doc__)
 
 
-@pytest.mark.filterwarnings("ignore:behaviours have no effect")
 @pytest.mark.parametrize("options", list(list_pairs()))
 def test_a_pair_runs_a_pod_or_is_refused_by_name(options, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)

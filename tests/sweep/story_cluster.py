@@ -38,7 +38,7 @@ class StoryRuntime(EmbeddedRuntime):
         transport = SweptTransport(
             self.mailboxes.create_transport(identity), self.links, identity.user, self.cluster.log
         )
-        return Client(transport if identity.user.startswith("system:node:") else self._wrap_in_waking(transport))
+        return Client(transport if identity.user.startswith("system:node:") else self.wrap_in_waking(transport))
 
 
 class StoryCluster(Cluster):

@@ -158,7 +158,7 @@ def _build_resource(
         terminating=bool(definition["metadata"].get("deletionTimestamp")),
         definition_revision=int(definition["metadata"].get("resourceVersion") or 0),
         definition_changed=definition["metadata"].get("generation", 1) > 1,
-        deprecation_warning=_build_deprecation_warning(spec, version),
+        deprecation_warning=build_deprecation_warning(spec, version),
         webhook=_read_conversion_webhook(definition),
         versions=versions,
     )
@@ -176,7 +176,7 @@ def _read_scale_paths(scale: Object | None) -> ScalePaths | None:
     return ScalePaths(scale["specReplicasPath"], scale["statusReplicasPath"], scale.get("labelSelectorPath") or "")
 
 
-def _build_deprecation_warning(spec: Object, version: Object) -> str:
+def build_deprecation_warning(spec: Object, version: Object) -> str:
     """The warning for a deprecated version: its ``deprecationWarning``, or a default that names a newer version."""
     if not version.get("deprecated"):
         return ""

@@ -35,7 +35,7 @@ class ClientCall(NamedTuple):
     """Requests that a client sends together.
 
     ``agent`` is the User-Agent of a client that comes over HTTPS, ``url`` the path of its request, and ``clock`` the
-    client's clock (None for the cluster's clock).
+    client's clock (None for the cluster's clock). A controller of ``cluster.run`` counts as an HTTPS client.
     """
 
     user: str

@@ -63,6 +63,7 @@ from orchestrator.embedding.injection.fault_validation import validate_fault
 from orchestrator.embedding.injection.link_transport import LinkTransport, OpenWatchTransport
 from orchestrator.embedding.injection.links import SimulatedLinks
 from orchestrator.embedding.request_log import RequestLog
+from orchestrator.embedding.response_notices import ResponseNotices
 from orchestrator.embedding.virtual_time.guest import GuestGroup
 from orchestrator.embedding.virtual_time.idle import RECOVERY_SECONDS, IdleHeartbeats, WakingTransport
 from orchestrator.kubelet.runtime.behaviour import Rule
@@ -129,6 +130,7 @@ class FaultyCluster(ClusterRuntime):
             daemon=daemon,
         )
         self.request_log = RequestLog()
+        self.response_notices = ResponseNotices(self)
         self.http_server: EmbeddedServer | None = None
         """The HTTPS port, if the cluster has one."""
         self._listener = listener
@@ -197,9 +199,9 @@ class FaultyCluster(ClusterRuntime):
     def client_for(self, identity: Identity) -> Client:
         """A client whose requests pass a link that can fail."""
         transport = LinkTransport(self.mailboxes.create_transport(identity), self.links, identity.user)
-        return Client(transport if identity.user.startswith("system:node:") else self._wrap_in_waking(transport))
+        return Client(transport if identity.user.startswith("system:node:") else self.wrap_in_waking(transport))
 
-    def _wrap_in_waking(self, transport: Transport) -> Transport:
+    def wrap_in_waking(self, transport: Transport) -> Transport:
         return transport if self._idle is None else WakingTransport(transport, self._idle)
 
     def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
@@ -210,6 +212,7 @@ class FaultyCluster(ClusterRuntime):
         )
         self.http_server.guests, self.http_server.idle = self.guests, self._idle
         self.http_server.get_record = lambda: self.record
+        self.http_server.notices = self.response_notices
         return self.http_server
 
     async def _spawn_informer(self, make: Callable[[], Actor], name: str) -> Ref[InformerRequest]:

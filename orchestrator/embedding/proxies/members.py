@@ -54,6 +54,8 @@ class ClusterMembers(Proxy):
     run_plan = forward_method("run_plan", ClusterVerbs.run_plan)
     settle = forward_method("settle", ClusterVerbs.settle)
     slow_disk = forward_method("slow_disk", ClusterVerbs.slow_disk)
+    start_controller = forward_method("start_controller", ClusterVerbs.start_controller)
+    stop_controller = forward_method("stop_controller", ClusterVerbs.stop_controller)
     system = forward_attribute("system")
     time_out = forward_method("time_out", ClusterVerbs.time_out)
     virtual = forward_attribute("virtual")

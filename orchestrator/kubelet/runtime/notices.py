@@ -31,6 +31,9 @@ class Cause(StrEnum):
     PROGRAM = "program"
     QUERY = "query"
     POLICY = "policy"
+    PLAN = "plan"
+    PERMISSION = "permission"
+    WARNING = "warning"
     HANDLER = "handler"
     VOLUME = "volume"
 
@@ -47,6 +50,9 @@ LINES = {
     Cause.PROGRAM: "a program beside the test ended by itself: {}. See its output with `pytest -rP`.",
     Cause.QUERY: "Kubernetes ignores the query of a DELETE that has a body: {}. Set the options in the body.",
     Cause.POLICY: "Kubernetes refuses the empty propagationPolicy of a DELETE: {}. Omit the parameter.",
+    Cause.PLAN: "a controller kept failing: {}. See its log with `pytest -rP`.",
+    Cause.PERMISSION: "the operator lacks a permission: {}. Add it to the Role of the ServiceAccount.",
+    Cause.WARNING: "the API server warned about {}. Correct the object, or use the API that the warning names.",
     Cause.HANDLER: "the operator had an exception that no fault explains: {}. See the traceback with `pytest -rP`.",
     Cause.VOLUME: "a pod started without {}. On Kubernetes, the pod would wait for the driver.",
 }
@@ -181,6 +187,9 @@ class RunRecord:
     @property
     def has_unused_rules(self) -> bool:
         return bool(self._entries[Cause.RULE])
+
+    def list_texts(self, cause: Cause) -> list[str]:
+        return [text for text, entry in self._entries[cause].items() if entry.applies()]
 
     def take_warnings(self) -> list[str]:
         """The warnings that nobody has taken yet. They stay in the record as notices."""

@@ -1,6 +1,7 @@
 """Runs the handlers of a kopf operator beside a cluster."""
 
 import asyncio
+import json
 import os
 import threading
 from base64 import b64decode
@@ -30,9 +31,16 @@ QUIET_SECONDS = 86_400.0
 
 
 async def start_operator(
-    cluster: ClusterVerbs, registry: kopf.OperatorRegistry, defaults: ClientDefaults, options: dict[str, Any]
+    cluster: ClusterVerbs,
+    registry: kopf.OperatorRegistry,
+    defaults: ClientDefaults,
+    options: dict[str, Any],
+    kubeconfig: Path | None = None,
 ) -> None:
-    """Run an operator until ``cluster`` stops. Raises the operator's exception if it ends before it is ready."""
+    """Run an operator until ``cluster`` stops. Raises the operator's exception if it ends before it is ready.
+
+    With ``kubeconfig``, the operator logs in with that file, whatever its own login handlers return.
+    """
     settings = options.setdefault("settings", kopf.OperatorSettings())
     settings.watching.inactivity_timeout = QUIET_SECONDS
     settings.process.ultimate_exiting_timeout = None  # With a timeout, kopf would kill the test's process.
@@ -40,7 +48,8 @@ async def start_operator(
     if kinds:
         _configure_webhooks(cluster, registry, settings)
     clusterwide = not (options.get("namespaces") or options.get("namespace"))
-    options = {"clusterwide": clusterwide, "standalone": True, "vault": IsolatedVault(defaults, settings), **options}
+    vault = IsolatedVault(defaults, settings, kubeconfig)
+    options = {"clusterwide": clusterwide, "standalone": True, "vault": vault, **options}
     ready, stop = asyncio.Event(), asyncio.Event()
     operator = kopf.operator(registry=registry, ready_flag=ready, stop_flag=stop, **options)
     operator = ExceptionRecorder(get_runtime(cluster)).observe(operator)
@@ -133,13 +142,18 @@ class OperatorThread:
 class IsolatedVault(Vault):
     """Drops logins to the cluster of the developer or the pod. Without another login, it uses the test's kubeconfig."""
 
-    def __init__(self, defaults: ClientDefaults, settings: kopf.OperatorSettings) -> None:
+    def __init__(
+        self, defaults: ClientDefaults, settings: kopf.OperatorSettings, kubeconfig: Path | None = None
+    ) -> None:
         super().__init__()
+        self._kubeconfig = kubeconfig
         self._defaults = defaults
         self._settings = settings
 
     async def populate(self, results: Mapping[str, Any], /) -> None:
         logins = {name: login for name, login in results.items() if not self._defaults.is_outside_default(login.server)}
+        if self._kubeconfig is not None:
+            logins = {"podium": _read_token_login(self._kubeconfig)}
         logins = logins or {"podium": kopf.login_with_kubeconfig(settings=self._settings)}
         if os.name == "nt":
             logins = {name: self._move_key_to_file(login) for name, login in logins.items()}
@@ -154,3 +168,14 @@ class IsolatedVault(Vault):
         return replace(
             login, certificate_data=None, private_key_data=None, certificate_path=path, private_key_path=path
         )
+
+
+def _read_token_login(kubeconfig: Path) -> kopf.ConnectionInfo:
+    document = json.loads(kubeconfig.read_text())
+    cluster = document["clusters"][0]["cluster"]
+    return kopf.ConnectionInfo(
+        server=cluster["server"],
+        ca_data=cluster["certificate-authority-data"],
+        token=document["users"][0]["user"]["token"],
+        default_namespace=document["contexts"][0]["context"]["namespace"],
+    )

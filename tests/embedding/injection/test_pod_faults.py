@@ -4,6 +4,7 @@ import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.client.kinds import Kind
+from orchestrator.cluster.errors import ConfigError
 from orchestrator.embedding.verbs import get_runtime
 
 pytestmark = pytest.mark.slow
@@ -199,10 +200,10 @@ async def test_an_argument_that_could_have_no_effect_is_refused(cluster):
 
 @pytest.mark.real_loop
 async def test_real_programs_are_evicted_and_killed_but_follow_no_behaviour():
-    with pytest.warns(UserWarning, match="behaviours have no effect"):
-        cluster = Cluster(runtime="process", serve=True, behaviours=[Rule(Behaviour())])
-    async with cluster:
-        with pytest.warns(UserWarning, match="behaviours have no effect"):
+    with pytest.raises(ConfigError, match="only simulated containers follow rules"):
+        Cluster(runtime="process", serve=True, behaviours=[Rule(Behaviour())])
+    async with Cluster(runtime="process", serve=True) as cluster:
+        with pytest.raises(ValueError, match="only simulated containers follow rules"):
             cluster.behave(Rule(Behaviour()))
         container = {"name": "main", "image": "podium/sh", "command": ["sleep", "600"]}
         for effect in "evict", "oom-kill":
