@@ -6,7 +6,7 @@ Runs in the daemon by an entry point, outside with ``podium controller certifica
 from datetime import datetime, timedelta
 from typing import Any
 
-from podium import Apply, Controller, RequeueAt, SetCondition
+from podium import Actions, Apply, Controller, Observed, RequeueAt, SetCondition, View
 
 LASTS = timedelta(days=67)
 LEFT = timedelta(days=7)
@@ -57,19 +57,17 @@ class Certificates(Controller, kind="certificates.example.com/v1"):
 
     owns = ("secrets",)
 
-    def plan(self, obj: Any, observed: Any, now: datetime) -> Any:
-        secret = observed.secret
-        if secret is None or expiry(secret) < now + LEFT:
-            made = Apply(secret_for(obj, now + LASTS))
-            return made, SetCondition("Valid", True, "Issued"), RequeueAt(now + LASTS - LEFT)
-        return RequeueAt(expiry(secret) - LEFT)
+    def plan(self, obj: View, observed: Observed, now: datetime) -> Actions:
+        secret = observed.get("secrets", obj.name)
+        expires = now + LASTS if secret is None or expiry(secret) <= now + LEFT else expiry(secret)
+        return Apply(secret_for(obj, expires)), SetCondition("Valid", True, "Issued"), RequeueAt(expires - LEFT)
 
 
-def expiry(secret: Any) -> datetime:
+def expiry(secret: View) -> datetime:
     return datetime.fromisoformat(secret.annotations["example.com/expires"])
 
 
-def secret_for(certificate: Any, expires: datetime) -> dict[str, Any]:
+def secret_for(certificate: View, expires: datetime) -> dict[str, Any]:
     return {
         "apiVersion": "v1",
         "kind": "Secret",

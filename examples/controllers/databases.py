@@ -3,7 +3,7 @@
 from datetime import datetime, timedelta
 from typing import Any
 
-from podium import Apply, Controller, Emit, RequeueAfter, SetStatus
+from podium import Actions, Apply, Controller, Emit, Observed, RequeueAfter, SetStatus, View
 
 DEFINITION = """
 apiVersion: apiextensions.k8s.io/v1
@@ -44,20 +44,20 @@ class Databases(Controller, kind="databases.example.com/v1"):
     owns = ("statefulsets.apps", "services", "jobs.batch")
     finalizer = "example.com/backup"
 
-    def plan(self, database: Any, observed: Any, now: datetime) -> Any:
-        held = observed.statefulset
+    def plan(self, obj: View, observed: Observed, now: datetime) -> Actions:
+        held = observed.get("statefulsets", obj.name)
         ready = held.status.get("readyReplicas", 0) if held is not None else 0
         return (
-            Apply(service(database.name)),
-            Apply(stateful_set(database.name, database.spec["replicas"])),
+            Apply(service(obj.name)),
+            Apply(stateful_set(obj.name, obj.spec["replicas"])),
             SetStatus({"ready": ready}),
         )
 
-    def cleanup(self, database: Any, observed: Any, now: datetime) -> Any:
-        job = observed.job
+    def cleanup(self, obj: View, observed: Observed, now: datetime) -> Actions:
+        job = observed.get("jobs", f"{obj.name}-backup")
         if job is None:
             return (
-                Apply(backup(database.name)),
+                Apply(backup(obj.name)),
                 Emit("Backup", "making the last backup"),
                 RequeueAfter(timedelta(seconds=5)),
             )

@@ -3,7 +3,7 @@
 from datetime import datetime
 from typing import Any
 
-from podium import Apply, Controller
+from podium import Actions, Apply, Controller, Observed, View
 
 WAITING = "example.com/waiting"
 """The annotation in which the queue's server reports how many jobs wait."""
@@ -16,11 +16,11 @@ class Queues(Controller, kind="configmaps"):
 
     owns = ("deployments.apps",)
 
-    def plan(self, queue: Any, observed: Any, now: datetime) -> Any:
-        if WAITING not in queue.annotations:
+    def plan(self, obj: View, observed: Observed, now: datetime) -> Actions:
+        if WAITING not in obj.annotations:
             return None
-        wanted = min(MOST, -(-int(queue.annotations[WAITING]) // JOBS_EACH))
-        return Apply(workers(queue.name, wanted))
+        wanted = min(MOST, -(-int(obj.annotations[WAITING]) // JOBS_EACH))
+        return Apply(workers(obj.name, wanted))
 
 
 def workers(name: str, replicas: int) -> dict[str, Any]:

@@ -1,9 +1,8 @@
 """A controller that follows references: a Site names a Secret, and selects the ConfigMaps that hold its pages."""
 
 from datetime import datetime
-from typing import Any
 
-from podium import Controller, Observed, Reference, SetCondition, SetStatus
+from podium import Actions, Controller, Observed, Reference, SetCondition, SetStatus, View
 
 DEFINITION = """
 apiVersion: apiextensions.k8s.io/v1
@@ -26,7 +25,7 @@ class Sites(Controller, kind="sites.example.com/v1"):
     login = Reference("secrets", name=lambda site: site.spec.get("secretName"))
     pages = Reference("configmaps", selector=lambda site: site.spec.get("pages"))
 
-    def plan(self, obj: Any, observed: Observed, now: datetime) -> Any:
+    def plan(self, obj: View, observed: Observed, now: datetime) -> Actions:
         yield SetStatus({"pages": [page.name for page in self.pages.list(observed)]})
         if self.login.get(observed) is None:
             yield SetCondition("Ready", False, "SecretMissing")

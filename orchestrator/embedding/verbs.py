@@ -578,7 +578,7 @@ class ClusterVerbs:
         self._runtime.behave(*rules)
 
     async def run(
-        self, controller: type[Controller], name: str = "", *, service_account: str = "", **arguments: Any
+        self, /, controller: type[Controller], name: str = "", *, service_account: str = "", **arguments: Any
     ) -> Ref[Any]:
         """Run the program's own controller beside the built-in ones. ``arguments`` go to its constructor.
 

@@ -1,33 +1,46 @@
-"""Manifests whose fields the server defaults, rewrites or merges, for tests of applies that change nothing."""
+"""Manifests for tests of controllers in a whole cluster."""
+
+from typing import Any
+
+from orchestrator.apimachinery.encoded import Object
 
 LABELS = {"app": "web"}
-CONTAINER = {
-    "name": "web",
-    "image": "web:1",
-    "args": ["--fast", ""],
-    "ports": [{"containerPort": 80}, {"containerPort": 53, "protocol": "UDP"}],
-    "env": [{"name": "B", "value": ""}, {"name": "A", "value": "1"}],
-    "resources": {"requests": {"cpu": 0.5, "memory": "1024Mi"}},
-}
-TEMPLATE = {"metadata": {"labels": LABELS}, "spec": {"hostNetwork": False, "containers": [CONTAINER]}}
-WORKLOAD = {"selector": {"matchLabels": LABELS}, "template": TEMPLATE}
-CLAIM = {
-    "metadata": {"name": "data"},
-    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
-}
-NAMED = {"name": "web"}
-RECOGNIZED = [
-    {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": NAMED, "spec": WORKLOAD | {"replicas": 0}},
-    {"apiVersion": "v1", "kind": "Service", "metadata": NAMED, "spec": {"selector": LABELS, "ports": ({"port": 80},)}},
-    {"apiVersion": "v1", "kind": "Secret", "metadata": NAMED, "stringData": {"a": "ä", "empty": ""}},
-    {"apiVersion": "v1", "kind": "ConfigMap", "metadata": NAMED | {"labels": {}, "finalizers": ["example.com/a"]}},
-]
-"""The object alone shows that these manifests are applied."""
-DEFAULTED = {
-    "apiVersion": "apps/v1",
-    "kind": "StatefulSet",
-    "metadata": NAMED,
-    "spec": WORKLOAD | {"replicas": 0, "volumeClaimTemplates": [CLAIM]},
-}
-"""The server adds defaults within a list that is replaced as a whole."""
-KINDS = ("deployments.apps", "services", "secrets", "configmaps", "statefulsets.apps")
+
+
+def build_object(api_version: str, kind: str, name: str = "web", **spec: Any) -> Object:
+    return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name}, "spec": spec}
+
+
+def build_container(name: str = "main", image: str = "app:1", **requests: str) -> Object:
+    return {"name": name, "image": image, "resources": {"requests": requests}}
+
+
+def build_pod(name: str = "web", **spec: Any) -> Object:
+    return build_object("v1", "Pod", name, **{"containers": [build_container()], **spec})
+
+
+def build_workload(
+    kind: str, name: str = "web", labels: Object = LABELS, pod: Object | None = None, **spec: Any
+) -> Object:
+    template = {"metadata": {"labels": labels}, "spec": build_pod(**pod or {})["spec"]}
+    return build_object("apps/v1", kind, name, selector={"matchLabels": labels}, template=template, **spec)
+
+
+def build_job(name: str = "web", **spec: Any) -> Object:
+    return build_object("batch/v1", "Job", name, template={"spec": build_pod(restartPolicy="Never")["spec"]}, **spec)
+
+
+def build_scalable_definition() -> Object:
+    """The kind Proxy, whose plural cannot be guessed by appending an s."""
+    scale = {"specReplicasPath": ".spec.replicas", "statusReplicasPath": ".status.replicas"}
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    version = {"name": "v1", "served": True, "storage": True, "schema": schema, "subresources": {"scale": scale}}
+    return build_object(
+        "apiextensions.k8s.io/v1",
+        "CustomResourceDefinition",
+        "proxies.example.com",
+        group="example.com",
+        scope="Namespaced",
+        names={"plural": "proxies", "kind": "Proxy"},
+        versions=[version],
+    )

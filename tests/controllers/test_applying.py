@@ -8,7 +8,7 @@ import pytest
 from orchestrator.client.kinds import CONFIGMAPS, Kind
 from orchestrator.controllers.framework.managers import SHARED_MANAGER, build_default_manager
 from podium import Apply, Cluster, Delete, RequeueAfter, SetCondition
-from tests.controllers import manifests
+from tests.controllers import applied_manifests as manifests
 from tests.controllers.tenants import (
     build_config_map,
     build_definition,
@@ -212,6 +212,7 @@ async def test_a_plan_can_delete_an_object_and_apply_it_again(cluster):
         if obj.generation not in done:
             done.add(obj.generation)
             return *map(Delete, observed.of("configmaps")), Apply(build_config_map(key="1"))
+        return None
 
     done, uids = set(), set()
     await cluster.run(define_controller(recreate))
@@ -233,6 +234,7 @@ async def test_observed_has_children_of_the_own_kind_and_tells_groups_apart(clus
         if obj.name == "a":
             seen.append(observed)
             return map(Apply, children)
+        return None
 
     owns = ("tenants.example.com", CONFIGMAPS, f"configmaps.{groups[0]}", *(f"parts.{group}" for group in groups))
     await cluster.run(define_controller(plan, owns=owns))

@@ -4,7 +4,7 @@ import pytest
 
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import SERVICES
-from orchestrator.controllers.framework.controller import MAX_CONDITION_CONFLICTS
+from orchestrator.controllers.framework.reporting import MAX_CONFLICTS
 from podium import Cluster, Controller, SetCondition
 
 SERVICE = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}}
@@ -17,7 +17,7 @@ class Services(Controller, kind="services"):
             yield SetCondition("Synced", True, "Made")
 
 
-@pytest.mark.parametrize("count", [1, 3, 4 * MAX_CONDITION_CONFLICTS])
+@pytest.mark.parametrize("count", [1, 3, 4 * MAX_CONFLICTS])
 async def test_the_conditions_that_another_writer_adds_just_before_each_patch_stay(count, monkeypatch):
     patch, added = Client.patch, []
 

@@ -2,6 +2,8 @@
 
 import asyncio
 import contextlib
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -9,7 +11,7 @@ import pytest
 
 from orchestrator import Cluster, run_controllers
 from orchestrator.client.kubeconfig import load_kubeconfig
-from tests.controllers.examples import install_definition, load_example
+from tests.controllers.examples import FOLDER, install_definition, load_example
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
@@ -91,3 +93,17 @@ async def test_the_same_controller_runs_with_a_kubeconfig_and_a_lease(tmp_path: 
             running.cancel()
             with contextlib.suppress(asyncio.CancelledError):
                 await running
+
+
+@pytest.mark.nightly
+def test_the_hosted_example_passes_explore(explore, tmp_path):
+    folder = FOLDER.with_name("hosted")
+    files = {"setup": [folder / "install.yaml"], "steps": [folder / "shop.yaml"]}
+    explore(sys.executable, folder / "hosted.py", tmp_path, service_account="hosted", patience=3, **files)
+
+
+@pytest.mark.nightly
+def test_the_examples_pass_strict_type_checks():
+    files = [*FOLDER.glob("*.py"), *(FOLDER.with_name("hosted") / name for name in ("cloud.py", "hosted.py"))]
+    options = ["--config-file=", "--strict", "--follow-imports=silent", "--cache-dir=.cache/mypy-manual"]
+    subprocess.run([sys.executable, "-m", "mypy", *options, *files], cwd=FOLDER.parents[1], check=True)

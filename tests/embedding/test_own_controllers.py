@@ -9,7 +9,7 @@ import podium.testing
 from orchestrator.embedding.errors import ControllerLoop, NoSuchServiceAccount
 from orchestrator.embedding.verbs import get_runtime
 from podium import Apply, Cluster, RequeueAfter, SetCondition, SetStatus, Unmet
-from tests.controllers.manifests import WORKLOAD
+from tests.controllers.applied_manifests import WORKLOAD
 from tests.controllers.tenants import (
     build_config_map,
     build_definition,

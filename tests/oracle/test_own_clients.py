@@ -4,7 +4,7 @@ import asyncio
 import json
 import os
 import re
-from contextlib import suppress
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -13,16 +13,18 @@ from msgspec.structs import replace
 from structlog.testing import capture_logs
 
 from examples.controllers import certificates, websites
-from orchestrator import Cluster, Controller, Reference, run_controllers
+from orchestrator import Apply, Cluster, Controller, Reference, run_controllers
 from orchestrator.cli.main import main
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.client.protocol import Options, Request, Verb
+from tests.controllers import applied_manifests
 from tests.oracle.record import TOKEN, run_kubernetes
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
+HOSTED = Path(__file__).parents[2] / "examples/hosted"
 SERVERS = ["podium", "kubernetes"] if os.environ.get("KUBE_APISERVER") else ["podium"]
 
 
@@ -146,3 +148,105 @@ async def test_a_controller_with_only_the_role_of_the_guide_follows_a_secret(kub
                 await running
     errors = {line["error"] for line in logs if line["log_level"] == "error"}
     assert errors == {"the server has no kind secret/v1; did you mean secrets?"}
+
+
+@asynccontextmanager
+async def run_in_background(*controllers, **options):
+    running = asyncio.create_task(run_controllers(*controllers, **options))
+    try:
+        yield
+    finally:
+        running.cancel()
+        with suppress(asyncio.CancelledError):
+            await running
+
+
+@pytest.fixture
+def writes(monkeypatch):
+    """The writes that controllers send over HTTPS, apart from Events."""
+    sent, send = [], HttpTransport.request
+
+    async def record(transport, request):
+        if request.verb not in (Verb.GET, Verb.LIST) and request.target.resource != "events":
+            sent.append(request)
+        return await send(transport, request)
+
+    monkeypatch.setattr(HttpTransport, "request", record)
+    return sent
+
+
+async def test_the_hosted_example_needs_only_its_role_and_writes_nothing_after_a_restart(
+    kubeconfig, podium, tmp_path, monkeypatch, writes
+):
+    monkeypatch.syspath_prepend(HOSTED)
+    from cloud import Cloud
+    from hosted import HostedDatabases
+
+    async def run(command):
+        return await asyncio.to_thread(podium, command)
+
+    class Counting(HostedDatabases):
+        async def reconcile(self, key):
+            outcome = await super().reconcile(key)
+            reconciled.append(key)
+            return outcome
+
+    podium(f"apply -f {HOSTED}/install.yaml")
+    podium("wait crd/hosteddatabases.example.com --for condition=Established")
+    podium("create secret generic shop --from-literal password=mine")
+    podium(f"apply -f {HOSTED}/shop.yaml")
+    user, reconciled = "system:serviceaccount:default:hosted", []
+    options = {"access": replace(load_kubeconfig(kubeconfig), impersonation=(("Impersonate-User", user),))}
+    async with run_in_background(Counting, cloud=Cloud(tmp_path), **options):
+        await wait_until(lambda: any(tmp_path.glob("*.json")), timeout_seconds=60)
+        assert await run("get secret shop -o jsonpath={.data.password}") == "bWluZQ=="
+        await run("delete secret shop")
+        await run("wait hosteddatabase/shop --for condition=Ready --timeout 60s")
+    assert await run("get hosteddatabase/shop -o jsonpath={..observedGeneration}") == "1"
+    writes.clear()
+    reconciled.clear()
+    async with run_in_background(Counting, cloud=Cloud(tmp_path), **options):
+        await wait_until(lambda: reconciled, timeout_seconds=60)
+        assert writes == []
+        await run("delete hosteddatabase shop --timeout 60s")
+    assert list(tmp_path.glob("*.json")) == []
+
+
+async def test_apply_refuses_takes_over_and_skips_alike(kubeconfig, podium, writes):
+    class Owner(Controller, kind="serviceaccounts", namespace="applies", labels={"configmaps": "watched"}):
+        owns = applied_manifests.KINDS
+        reconciled = 0
+
+        def plan(self, obj, observed, now):
+            return map(Apply, manifests) if obj.name == "owner" else None
+
+        async def reconcile(self, key):
+            try:
+                return await super().reconcile(key)
+            finally:
+                Owner.reconciled += key == "applies/owner"
+
+    async def reconcile_once(controller):
+        writes.clear()
+        Owner.reconciled = 0
+        async with run_in_background(controller):
+            await wait_until(lambda: Owner.reconciled, timeout_seconds=60)
+
+    def build_config_map(name, **data):
+        metadata = {"name": name, "labels": {"watched": "yes"}}
+        return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}
+
+    podium("create namespace applies")
+    podium("create serviceaccount owner -n applies")
+    manifests = [*applied_manifests.RECOGNIZED[:3], build_config_map("web", kept="1", dropped="1")]
+    await reconcile_once(type("Earlier", (Owner,), {"manager": "podium-controller"}))
+    manifests[-1] = build_config_map("web", kept="1")
+    await reconcile_once(Owner)
+    assert podium("get configmap web -n applies -o jsonpath={.data}") == '{"kept":"1"}'
+    await reconcile_once(Owner)
+    assert writes == []
+    podium("create configmap unseen -n applies")  # The controller's cache lacks it, as in a race.
+    manifests = [build_config_map("unseen", key="1")]
+    await reconcile_once(Owner)
+    assert [request.options.dry_run for request in writes[:2]] == [False, True]
+    assert podium("get configmap unseen -n applies -o jsonpath={.data}{.metadata.ownerReferences}") == ""

@@ -1,6 +1,7 @@
 """Programs beside a test run with the rights of their ServiceAccounts."""
 
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -30,11 +31,10 @@ OPERATOR = """
 import kopf, lightkube
 from lightkube.resources.core_v1 import Secret
 
-client = lightkube.Client()
-
 @kopf.on.event("configmaps", field="metadata.name", value="a")
 def read_secret(**_):
-    client.get(Secret, "a")
+    with lightkube.Client() as client:
+        client.get(Secret, "a")
 """
 USER = "system:serviceaccount:default:operator"
 
@@ -57,7 +57,7 @@ def test_kopf_and_the_clients_of_its_handlers_have_only_the_rights_of_the_accoun
 
 def test_a_command_has_the_rights_of_its_account_and_its_warnings_are_notices(cluster, beside):
     cluster.apply(ROLE)
-    command = (sys.executable, "-m", "orchestrator", "get")
+    command = (Path(sys.executable).with_name("podium"), "get")
     refused, allowed = beside.command(*command, "pods", service_account="operator"), beside.command(*command, "ep")
     assert (refused.wait(), allowed.wait()) == (1, 0)
     lines = take_lines(cluster)

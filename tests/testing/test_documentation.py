@@ -16,6 +16,7 @@ FILES = [
     *ROOT.glob("examples/embedding/*.py"),
     *ROOT.glob("examples/jobs/*.py"),
     *ROOT.glob("examples/controllers/*.py"),
+    *ROOT.glob("examples/hosted/*.py"),
     *ROOT.glob("examples/operators/*.py"),
     ROOT / "orchestrator/controllers/accounts/serviceaccount.py",
     ROOT / "orchestrator/controllers/registry.py",

@@ -8,7 +8,7 @@ from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.definitions import BY_KIND, find_definitions, index_by_kind
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, VALIDATINGADMISSIONPOLICIES
-from orchestrator.controllers.framework.controller import Controller, KnownStatus
+from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome
 
@@ -31,12 +31,7 @@ class PolicyTypeCheckController(Controller, kind=VALIDATINGADMISSIONPOLICIES):
 
         warnings = collect_expression_warnings({"spec": policy.spec}, self._build_catalog(policy.spec))
         checked = {"expressionWarnings": warnings or None}
-        await self._patch_status(
-            key,
-            policy,
-            KnownStatus(policy.status, policy.revision),
-            {"observedGeneration": generation, "typeChecking": checked},
-        )
+        await self._send_status_patch(policy, {"status": {"observedGeneration": generation, "typeChecking": checked}})
         return DONE
 
     def _build_catalog(self, spec: Object) -> ResourceCatalog:

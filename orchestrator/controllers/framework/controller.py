@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, assert_never
 
 import msgspec
 
+from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.names import find_common_prefix
 from orchestrator.client.cache import Cache
@@ -16,7 +17,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import Kind, find_kind, parse_kind
-from orchestrator.client.protocol import Request
+from orchestrator.client.protocol import Options, Request
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.served_kinds import discover_kinds
@@ -229,9 +230,16 @@ class Controller(Reconciler):
             if reports and action is reports[-1]:
                 self._reported_generations[view.key] = (view.uid, view.generation)
 
+    async def _send_status_patch(self, view: View, change: Object, options: Options | None = None) -> Object:
+        written = await self.client.patch(
+            self.kind, view.name, view.namespace, change, subresource="status", options=options
+        )
+        self.expect(view.key, self.kind, int(written["metadata"]["resourceVersion"]))
+        return written
+
     @cached_property
     def __reporter(self) -> StatusReporter:
-        return StatusReporter(self)
+        return StatusReporter(self.kind, self._send_status_patch)
 
     @cached_property
     def __obstacles(self) -> Lookups:

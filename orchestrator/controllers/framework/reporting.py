@@ -1,6 +1,6 @@
 """Performs ``SetStatus`` and ``SetCondition`` without losing what other writers have put into the status."""
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -10,11 +10,10 @@ from orchestrator.apimachinery import conditions, errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.patch import merge_patch
-from orchestrator.client.kinds import is_custom_group
+from orchestrator.client.kinds import Kind, is_custom_group
 from orchestrator.client.protocol import Options
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.actions import SetCondition, SetStatus
-from orchestrator.controllers.framework.reconciler import Reconciler
 
 MAX_CONFLICTS = 5
 """How often a list is written again at once. After that, the whole reconcile is repeated with back-off."""
@@ -41,8 +40,9 @@ class GenerationPlace(Enum):
 class StatusReporter:
     """Writes the statuses of one controller. It learns the place of the generation from what the server keeps."""
 
-    def __init__(self, controller: Reconciler) -> None:
-        self._controller = controller
+    def __init__(self, kind: Kind, send_patch: Callable[[View, Object, Options], Awaitable[Object]]) -> None:
+        self._kind = kind
+        self._send_patch = send_patch
         self._place = GenerationPlace.CONDITION
         self._is_place_confirmed = False
 
@@ -59,7 +59,7 @@ class StatusReporter:
                 self._is_place_confirmed = True
                 return status
             if place is self._place:  # The generation of a built-in status belongs to the built-in controller.
-                tries_status = place is GenerationPlace.CONDITION and is_custom_group(self._controller.kind.group)
+                tries_status = place is GenerationPlace.CONDITION and is_custom_group(self._kind.group)
                 self._place = GenerationPlace.STATUS if tries_status else GenerationPlace.NOWHERE
                 self._is_place_confirmed = False
 
@@ -93,14 +93,9 @@ class StatusReporter:
     async def _patch_status(
         self, view: View, known: KnownStatus, fields: Object, options: Options, *, is_conditional: bool = False
     ) -> KnownStatus:
-        controller = self._controller
         precondition = {"metadata": {"resourceVersion": str(known.revision)}} if is_conditional else {}
-        change = {**precondition, "status": fields}
-        written = await controller.client.patch(
-            controller.kind, view.name, view.namespace, change, subresource="status", options=options
-        )
+        written = await self._send_patch(view, {**precondition, "status": fields}, options)
         new, revision = written.get("status") or {}, int(written["metadata"]["resourceVersion"])
-        controller.expect(view.key, controller.kind, revision)
         if written["metadata"].get("uid", "") != view.uid:
             raise errors.status(409, "Conflict", f"another object has replaced {view.key}")
         changed = {name for name in (*known.fields, *new) if known.fields.get(name) != new.get(name)}

@@ -19,9 +19,10 @@ from orchestrator.api.load_balancers import DEFERRED_REASON, has_foreign_balance
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import DEPLOYMENTS, INGRESSCLASSES, SERVICES, Kind
+from orchestrator.client.protocol import Options
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.actions import Action, Emit, RequeueAfter, SetStatus
-from orchestrator.controllers.framework.controller import Controller, KnownStatus
+from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.services.installed_balancers import (
     CLASSLESS_BALANCERS,
@@ -119,10 +120,10 @@ class LoadBalancerController(Controller, kind=SERVICES):
             return f"deployment/{view.name} in {view.namespace}"
         return f"ingressclass/{KIND_PROVIDER}" if KIND_PROVIDER in self.cache(INGRESSCLASSES) else ""
 
-    async def _send_status_patch(self, key: str, view: View, change: Object) -> KnownStatus:
+    async def _send_status_patch(self, view: View, change: Object, options: Options | None = None) -> Object:
         """Another balancer may have written an address that the cache does not show yet."""
         precondition = {"metadata": {"resourceVersion": str(view.revision)}}
-        return await super()._send_status_patch(key, view, change | precondition)
+        return await super()._send_status_patch(view, change | precondition, options)
 
     def _plan_addresses(self, obj: View, cluster_ips: list[str]) -> tuple[Action, ...]:
         desired = cluster_ips
