@@ -49,7 +49,7 @@ async def test_a_function_sees_the_status_of_a_workload_after_its_last_change():
         assert web.status.observedGeneration == 2
 
 
-async def test_the_condition_of_a_plan_counts_once_the_plan_has_seen_the_last_change():
+async def test_the_condition_of_a_plan_counts_once_the_plan_has_set_it_for_the_last_change():
     class Databases(Controller, kind="databases.example.com/v1"):
         def plan(self, database, observed, now):
             size = database.spec["size"]
@@ -60,13 +60,14 @@ async def test_the_condition_of_a_plan_counts_once_the_plan_has_seen_the_last_ch
         await cluster.apply(DATABASES)
         await cluster.run(Databases)
         await cluster.faults.do(Lag(0.5))
-        for size, reason in ((1, "Size1"), (2, "Size2"), (3, "Size2")):
+        for size, reason in ((1, "Size1"), (2, "Size2")):
             await cluster.apply(build_database(size))
             assert (await cluster.wait("database/shop")).status.conditions[0].reason == reason
-        await cluster.apply(build_database(4))
-        with pytest.raises(Unmet, match="has not reported on its last change"):
-            await cluster.wait("database/shop", timeout=1)
-        assert "has not reported on the change yet" in await cluster.why("database/shop")
+        for size in (3, 4):
+            await cluster.apply(build_database(size))
+            with pytest.raises(Unmet, match="has not reported on its last change"):
+                await cluster.wait("database/shop", timeout=1)
+            assert "has not reported on the change yet" in await cluster.why("database/shop")
 
 
 async def test_an_object_that_cannot_be_read_does_not_count_as_deleted():

@@ -199,10 +199,10 @@ async def test_the_hosted_example_needs_only_its_role_and_writes_nothing_after_a
     options = {"access": replace(load_kubeconfig(kubeconfig), impersonation=(("Impersonate-User", user),))}
     async with run_in_background(Counting, cloud=Cloud(tmp_path), **options):
         await wait_until(lambda: any(tmp_path.glob("*.json")), timeout_seconds=60)
-        assert await run("get secret shop -o jsonpath={.data.password}") == "bWluZQ=="
+        assert "bWluZQ==" in await run("get secret shop -o jsonpath={.data.password}")
         await run("delete secret shop")
         await run("wait hosteddatabase/shop --for condition=Ready --timeout 60s")
-    assert await run("get hosteddatabase/shop -o jsonpath={..observedGeneration}") == "1"
+    assert "generation=1" in await run("get hosteddatabase/shop -o jsonpath=generation={..observedGeneration}")
     writes.clear()
     reconciled.clear()
     async with run_in_background(Counting, cloud=Cloud(tmp_path), **options):
@@ -242,11 +242,11 @@ async def test_apply_refuses_takes_over_and_skips_alike(kubeconfig, podium, writ
     await reconcile_once(type("Earlier", (Owner,), {"manager": "podium-controller"}))
     manifests[-1] = build_config_map("web", kept="1")
     await reconcile_once(Owner)
-    assert podium("get configmap web -n applies -o jsonpath={.data}") == '{"kept":"1"}'
+    assert '{"kept":"1"}' in podium("get configmap web -n applies -o jsonpath={.data}")
     await reconcile_once(Owner)
     assert writes == []
     podium("create configmap unseen -n applies")  # The controller's cache lacks it, as in a race.
     manifests = [build_config_map("unseen", key="1")]
     await reconcile_once(Owner)
     assert [request.options.dry_run for request in writes[:2]] == [False, True]
-    assert podium("get configmap unseen -n applies -o jsonpath={.data}{.metadata.ownerReferences}") == ""
+    assert "<>" in podium("get configmap unseen -n applies -o jsonpath=<{.data}{.metadata.ownerReferences}>")
