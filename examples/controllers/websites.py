@@ -1,8 +1,9 @@
 """A controller that follows references: a Site names a Secret, and selects the ConfigMaps that hold its pages."""
 
+from collections.abc import Iterator
 from datetime import datetime
 
-from podium import Actions, Controller, Observed, Reference, SetCondition, SetStatus, View
+from podium import Action, Controller, Observed, Reference, SetCondition, SetStatus, View
 
 DEFINITION = """
 apiVersion: apiextensions.k8s.io/v1
@@ -25,7 +26,7 @@ class Sites(Controller, kind="sites.example.com/v1"):
     login = Reference("secrets", name=lambda site: site.spec.get("secretName"))
     pages = Reference("configmaps", selector=lambda site: site.spec.get("pages"))
 
-    def plan(self, obj: View, observed: Observed, now: datetime) -> Actions:
+    def plan(self, obj: View, observed: Observed, now: datetime) -> Iterator[Action]:
         yield SetStatus({"pages": [page.name for page in self.pages.list(observed)]})
         if self.login.get(observed) is None:
             yield SetCondition("Ready", False, "SecretMissing")

@@ -9,7 +9,7 @@ In reading order:
 - ``https_setup``, ``https_server``, ``request_log``, ``webhooks``, ``blocked_loop`` (for HTTPS clients),
   ``containers/`` (logs, commands and forwarded ports)
 - ``own_controllers/`` (what ``cluster.run`` starts), ``service_accounts`` (the identity of an operator under test),
-  ``response_notices`` (warnings and missing permissions)
+  ``response_notices`` (warnings and missing permissions), ``write_loops`` (ends a kopf operator's loop)
 - ``real_nodes`` (engine and addresses for real containers), ``disposable`` (deletes such a cluster with its program)
 - ``virtual_time/`` (the clock, and programs that run on it)
 - ``faults`` and ``plan`` (what can fail), ``injection/`` (puts faults into effect), ``daemon`` (a daemon's cluster that

@@ -81,7 +81,7 @@ class ControllerLoop(RuntimeError):
 
     def __str__(self) -> str:
         cause = (
-            f"Each reconcile causes the next one by a write such as: {self.write}. A plan must stop changing objects"
+            f"Each reconcile causes the next one by a write such as: {self.write}. Write only what has changed"
             if self.write
             else "Its last reconcile wrote nothing. Check that a requeue has a delay, and what else changes the object"
         )

@@ -133,6 +133,8 @@ class EmbeddedServer(HttpServer):
         self.get_record: Callable[[], RunRecord] = RunRecord
         """Returns the record that gets the mistakes of clients."""
         self.notices: ResponseNotices | None = None
+        self.check_request: Callable[[str, Request], None] = lambda agent, request: None
+        """Gets the User-Agent and each decoded request. It may raise ``StatusError``."""
         self._in_flight = 0
         self._request_log = asked
         self._start_time = began
@@ -274,6 +276,7 @@ class EmbeddedServer(HttpServer):
         DECODED_REQUEST.set(call.request)
         clock = None if IS_GUEST_REQUEST.get() else LoopClock()
         links, client_call = self._links, describe_call(request, call.identity, clock)
+        self.check_request(client_call.agent, call.request)
         call_server, has_faults = super().call_api_server, not links.is_healthy
 
         async def send(message: ApiRequest) -> Response:

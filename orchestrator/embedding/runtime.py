@@ -33,6 +33,7 @@ from orchestrator.embedding.response_notices import NoticingTransport
 from orchestrator.embedding.virtual_time.advancing_transport import TimeAdvancingTransport
 from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
 from orchestrator.embedding.virtual_time.idle import QUIET_SECONDS, RECOVERY_SECONDS, IdleHeartbeats, IdlenessMonitor
+from orchestrator.embedding.write_loops import KopfLoopDetector
 from orchestrator.keepalive import get_keep_alives
 from orchestrator.kubelet.runtime.behaviour import Rule
 from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, Retention
@@ -84,7 +85,7 @@ class EmbeddedRuntime(FaultyCluster):
         self.rules = tuple(rules)
         self.own_controllers: list[Ref[Never]] = []
         """The controllers that the program runs and their Event writers, the oldest first."""
-        self.controller_loop: ControllerLoop | None = None
+        self._controller_loop: ControllerLoop | None = None
         """The error that the next method which lets time pass raises."""
         self.stopped_controllers: set[str] = set()
         """The built-in controllers that the program has turned off."""
@@ -144,6 +145,8 @@ class EmbeddedRuntime(FaultyCluster):
     def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
         server = super().make_http_server(*args, **options)
         server.switches = ClusterControlRoutes(self.cluster, lambda: self.record)
+        if self.is_virtual:
+            server.check_request = KopfLoopDetector(self.system.clock, self.report_loop).check_request
         return server
 
     @contextmanager
@@ -153,8 +156,11 @@ class EmbeddedRuntime(FaultyCluster):
             yield
         self.raise_controller_loop()
 
+    def report_loop(self, loop: ControllerLoop) -> None:
+        self._controller_loop = self._controller_loop or loop
+
     def raise_controller_loop(self) -> None:
-        loop, self.controller_loop = self.controller_loop, None
+        loop, self._controller_loop = self._controller_loop, None
         if loop is not None:
             raise loop
 

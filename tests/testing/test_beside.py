@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.embedding.errors import ControllerLoop
 from orchestrator.embedding.verbs import get_runtime
 from podium import Unmet
-from tests.controllers.tenants import build_config_map
+from tests.controllers.tenants import build_config_map, build_definition, build_tenant
 
 pytestmark = [pytest.mark.slow, pytest.mark.cluster(nodes=0)]
 
@@ -35,6 +36,13 @@ from lightkube.resources.core_v1 import Secret
 def read_secret(**_):
     with lightkube.Client() as client:
         client.get(Secret, "a")
+"""
+LOOP = """
+import kopf
+
+@kopf.on.event("tenants")
+async def count(status, patch, **_):
+    patch.status["n"] = status.get("n", 0) + 1
 """
 USER = "system:serviceaccount:default:operator"
 
@@ -70,3 +78,13 @@ def test_a_command_has_the_rights_of_its_account_and_its_warnings_are_notices(cl
 async def test_an_async_test_awaits_a_command_with_an_account(cluster, beside):
     process = await beside.command(sys.executable, "-c", "", service_account="default")
     assert process.wait() == 0
+
+
+@pytest.mark.cluster(nodes=0, clock="virtual")
+def test_a_kopf_operator_that_rewrites_a_status_for_ever_fails_the_test(cluster, beside, tmp_path, monkeypatch):
+    monkeypatch.setattr("orchestrator.embedding.write_loops.MAX_PATCHES", 20)
+    (tmp_path / "counter.py").write_text(LOOP)
+    cluster.apply([build_definition(), build_tenant()])
+    with pytest.raises(ControllerLoop, match=r"reconciles tenants default/a .*patch .*/tenants/a/status"):  # noqa: PT012
+        beside.kopf(tmp_path / "counter.py")
+        cluster.advance(minutes=1)

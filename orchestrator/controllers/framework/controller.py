@@ -25,7 +25,7 @@ from orchestrator.client.view import View
 from orchestrator.controllers.framework import actions
 from orchestrator.controllers.framework.keys import Lookups, WatchedKind, own_keys, owner_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
-from orchestrator.controllers.framework.reconciler import Reconciler
+from orchestrator.controllers.framework.reconciler import Reconciler, get_committed_revision
 from orchestrator.controllers.framework.references import ReferenceTracker, find_references
 from orchestrator.controllers.framework.reporting import KnownStatus, StatusReporter
 
@@ -191,8 +191,16 @@ class Controller(Reconciler):
         return actions.Observed(view.uid, caches, referenced={} if references is None else references.read(view))
 
     async def _set_finalizers(self, key: str, view: View, finalizers: list[str]) -> Outcome:
+        """The patch is conditional, so a retry after a lost response need not wait until the caches catch up."""
         change = {"metadata": {"resourceVersion": str(view.revision), "finalizers": finalizers or None}}
-        return await self._write_or_retry(key, self.kind, patch(self.kind, view.name, view.namespace, change))
+        try:
+            response = await self.client.request(patch(self.kind, view.name, view.namespace, change))
+        except StatusError as error:
+            if error.reason != "NotFound":
+                raise
+        else:
+            self.expect(key, self.kind, get_committed_revision(response))
+        return DONE
 
     async def _write_or_retry(self, key: str, kind: Kind, request: Request | None) -> Outcome:
         """Send the request, if there is one. A refusal causes a retry, unless the object is gone."""

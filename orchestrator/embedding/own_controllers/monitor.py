@@ -2,9 +2,6 @@
 
 from collections import Counter
 from typing import TYPE_CHECKING
-from urllib.parse import unquote
-
-import msgspec
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
@@ -12,6 +9,7 @@ from orchestrator.client.protocol import Request
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.embedding.errors import ControllerLoop
 from orchestrator.embedding.own_controllers.transport import ControllerTransport
+from orchestrator.embedding.write_loops import describe_write
 from orchestrator.kubelet.runtime.notices import Cause
 
 if TYPE_CHECKING:
@@ -74,17 +72,7 @@ class ControllerMonitor:
 
     def _end_loop(self, controller: Controller, key: str, write: Request | None) -> None:
         """Without the controller, time can go on, and the method that waits can raise the error."""
-        loop = ControllerLoop(type(controller).__name__, f"{controller.kind.label} {key}", _describe_write(write))
-        self._runtime.controller_loop = self._runtime.controller_loop or loop
+        subject, text = f"{controller.kind.label} {key}", "" if write is None else describe_write(write)
+        self._runtime.report_loop(ControllerLoop(type(controller).__name__, subject, text))
         system = self._runtime.system
         system.create_task(system.stop_actor(controller.context.ref), f"stop {controller.context.path}")
-
-
-def _describe_write(request: Request | None) -> str:
-    """Only the body of a status is shown, because other bodies may be secret."""
-    if request is None:
-        return ""
-    text = f"{request.verb} {unquote(request.target.path)}"
-    if request.target.subresource == "status" and isinstance(body := msgspec.msgpack.decode(request.body), dict):
-        return f"{text} {msgspec.json.encode(body.get('status')).decode()[:300]}"
-    return text
