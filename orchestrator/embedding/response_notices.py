@@ -2,23 +2,20 @@
 
 import re
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
 
 from actors import Ref
 from orchestrator.api.custom.definition import build_deprecation_warning
 from orchestrator.api.schema import load_schema
 from orchestrator.apiserver.http.deprecations import get_deprecation_warning
 from orchestrator.client.client import decode_status
+from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS
 from orchestrator.client.protocol import ClientRequest, Request, Response, Target
 from orchestrator.client.transport import Subscription, Transport
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.embedding.injection.active_faults import READ_VERBS
-from orchestrator.kubelet.runtime.notices import MAX_TEXT_CHARACTERS, Cause
+from orchestrator.kubelet.runtime.notices import MAX_TEXT_CHARACTERS, Cause, RunRecord
 from orchestrator.store.protocol import WatchFrame
-
-if TYPE_CHECKING:
-    from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
 
 MISSING_PERMISSION = re.compile(
     r'cannot \w+ resource "[^"]*" in API group "[^"]*"( in the namespace "[^"]*"| at the cluster scope)?'
@@ -27,8 +24,9 @@ MISSING_PERMISSION = re.compile(
 
 
 class ResponseNotices:
-    def __init__(self, cluster: FaultyCluster) -> None:
-        self._cluster = cluster
+    def __init__(self, get_record: Callable[[], RunRecord], get_informers: Callable[[], Informers]) -> None:
+        self._get_record = get_record
+        self._get_informers = get_informers
         self.operator_users: set[str] = set()
         """The ServiceAccounts as which operators run. A test may well expect that another user is refused."""
 
@@ -42,17 +40,17 @@ class ResponseNotices:
     def record_warnings(self, target: Target, warnings: Iterable[str]) -> None:
         for warning in filter(None, warnings):
             subject = f"{target.resource}/{target.name}".rstrip("/")
-            self._cluster.record.add(Cause.WARNING, f"{subject}: {warning}"[: MAX_TEXT_CHARACTERS + 1])
+            self._get_record().add(Cause.WARNING, f"{subject}: {warning}"[: MAX_TEXT_CHARACTERS + 1])
 
     def record_refusal(self, user: str, message: str) -> None:
         if user in self.operator_users and (match := MISSING_PERMISSION.search(message)):
             account = user.removeprefix("system:serviceaccount:").replace(":", "/")
-            self._cluster.record.add(Cause.PERMISSION, f"{account} {match[0]}")
+            self._get_record().add(Cause.PERMISSION, f"{account} {match[0]}")
 
     async def _find_deprecation(self, target: Target) -> str:
         if (resource := load_schema().resource(target.group, target.version, target.resource)) is not None:
             return get_deprecation_warning(resource)
-        definitions = await self._cluster.informers.cache(CUSTOMRESOURCEDEFINITIONS)
+        definitions = await self._get_informers().cache(CUSTOMRESOURCEDEFINITIONS)
         if (definition := definitions.get_key(f"{target.resource}.{target.group}")) is None:
             return ""
         versions = (version for version in definition.spec["versions"] if version["name"] == target.version)

@@ -13,10 +13,10 @@ from orchestrator.embedding import Cluster
 
 ROOT = Path(__file__).parents[2]
 UNTYPED_REF = re.compile(r"\bRef\[(?:Any|object)\]")
-USER_CONTROLLER_REF = re.compile(r"controller: type\[Controller\].*-> Ref\[Any\]")
+USER_CONTROLLER_REF = re.compile(r"controller: type\[Controller\].*\s*\) -> Ref\[Any\]")
 """The one exception: a user's controller may accept messages that Podium does not know."""
 RECEIVE = re.compile(r"async def receive\(\s*self,\s+message\b")
-ACCEPT_ANY_MESSAGE = {"DelayedWatcher", "NotifyingWatcher", "PoweredOffKubelet"}
+ACCEPT_ANY_MESSAGE = {"DelayedWatcher", "HoldingWatcher", "NotifyingWatcher", "PoweredOffKubelet", "StoppedController"}
 """The fault injector's actors, which wrap or replace other actors."""
 
 
@@ -44,8 +44,8 @@ def test_no_ref_is_untyped():
         f"{path}: {line.strip()}"
         for path, source in read_sources().items()
         if UNTYPED_REF.search(source)
-        for line in source.splitlines()
-        if UNTYPED_REF.search(line) and not USER_CONTROLLER_REF.search(line)
+        for line in USER_CONTROLLER_REF.sub("", source).splitlines()
+        if UNTYPED_REF.search(line)
     ]
     assert untyped == []
 

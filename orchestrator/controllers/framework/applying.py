@@ -3,8 +3,8 @@
 An owned object is written only at the revision at which its owner was checked, so that no race can overwrite another's.
 """
 
+from collections.abc import Container
 from hashlib import sha256
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -24,10 +24,8 @@ from orchestrator.controllers.framework import managers
 from orchestrator.controllers.framework.actions import Apply
 from orchestrator.controllers.framework.keys import Lookups
 from orchestrator.controllers.framework.ownership import build_controller_reference
+from orchestrator.controllers.framework.reconciler import Reconciler
 from orchestrator.controllers.framework.unchanged import find_applied_entry, is_unchanged
-
-if TYPE_CHECKING:
-    from orchestrator.controllers.framework.controller import Controller
 
 MAX_CONFLICTS = 5
 """How often an apply is repeated at once. The last attempt requires only the object's uid, so that it cannot starve."""
@@ -41,14 +39,14 @@ DRY_RUN = Options(dry_run=True)
 class Applier:
     """Applies objects for one controller. ``obstacles`` queues a key when the object that was in its way changes."""
 
-    def __init__(self, controller: Controller, obstacles: Lookups) -> None:
+    def __init__(
+        self, controller: Reconciler, obstacles: Lookups, *, former_managers: set[str], owned_labels: Container[str]
+    ) -> None:
         self._controller = controller
         self._obstacles = obstacles
-        default = managers.build_default_manager(controller.kind, controller.context.path.rpartition("/")[2])
-        self.manager = controller.manager or default
-        names = controller.former_managers
-        former = {names} if isinstance(names, str) else set(names)
-        self._former_managers = {*former, default if controller.manager else managers.SHARED_MANAGER} - {self.manager}
+        self._owned_labels = owned_labels
+        self._manager = controller._field_manager
+        self._former_managers = former_managers - {self._manager}
         self._results: BoundedDict[bytes, None] = BoundedDict(MAX_REMEMBERED)
         """A hash of each manifest with its result, if the server's defaults hide that the two match."""
         self._warned_at: BoundedDict[tuple[str, int, str], float] = BoundedDict(MAX_REMEMBERED)
@@ -67,7 +65,7 @@ class Applier:
         controller, metadata = self._controller, live["metadata"]
         if (cache := controller.caches.get(kind.label)) is None or cache.follows(metadata):
             controller.expect(owner.key, kind, int(metadata["resourceVersion"]))
-        elif action.owned and kind.label in controller._owned_kinds:
+        elif action.owned and kind.label in self._owned_labels:
             raise ValueError(
                 f"Apply: {type(controller).__name__} would never observe {kind.label}/{metadata['name']}, "
                 f"which is outside its limits: {cache.scope}"
@@ -114,21 +112,21 @@ class Applier:
 
     async def _send_manifest(self, kind: Kind, manifest: Object, precondition: Object) -> Object:
         conditional = {**manifest, "metadata": {**precondition, **manifest["metadata"]}}
-        written = await self._controller.client.apply(kind, conditional, manager=self.manager)
+        written = await self._controller.client.apply(kind, conditional, manager=self._manager)
         if not self._is_applied(kind, manifest, written):
             self._results.put(self._hash_result(manifest, written), None)
         return written
 
     def _is_applied(self, kind: Kind, manifest: Object, live: Object) -> bool:
         return (
-            is_unchanged(manifest, live, self.manager, is_custom=is_custom_group(kind.group))
+            is_unchanged(manifest, live, self._manager, is_custom=is_custom_group(kind.group))
             or self._hash_result(manifest, live) in self._results
         )
 
     def _hash_result(self, manifest: Object, live: Object) -> bytes:
         content = {name: value for name, value in live.items() if name != "status" or name in manifest}
         content["metadata"] = {**live["metadata"], "resourceVersion": None, "managedFields": None}
-        fields = (find_applied_entry(live, self.manager) or {}).get("fieldsV1")
+        fields = (find_applied_entry(live, self._manager) or {}).get("fieldsV1")
         return sha256(msgspec.json.encode([manifest, content, fields], order="sorted")).digest()
 
     def _require_ownership(self, owner: View, kind: Kind, live: Object, *, may_adopt: bool) -> None:
@@ -157,14 +155,14 @@ class Applier:
         if not former or not (former := former - self._list_running_managers()):
             return live
         metadata = live["metadata"]
-        entries = managers.transfer_fields(live, former, self.manager)
+        entries = managers.transfer_fields(live, former, self._manager)
         change = {"metadata": {"resourceVersion": metadata["resourceVersion"], "managedFields": entries}}
         return await self._controller.client.patch(kind, metadata["name"], metadata.get("namespace", ""), change)
 
     def _warn_of_stranded_fields(self, owner: View, kind: Kind, live: Object) -> None:
         """Another manager may be this controller before a renaming, or a controller in another process."""
         controller = self._controller
-        others = [name for name in managers.list_appliers(live) if name != self.manager]
+        others = [name for name in managers.list_appliers(live) if name != self._manager]
         for name in others:
             if managers.may_be_former_manager(name, controller.kind) and name not in self._list_running_managers():
                 message = (
@@ -175,10 +173,8 @@ class Applier:
                 self._warn(owner, "UnknownManager", message)
 
     def _list_running_managers(self) -> set[str]:
-        from orchestrator.controllers.framework.controller import Controller
-
         components = list_components(self._controller.context.system)
-        return {other._applier.manager for other in components if isinstance(other, Controller)}
+        return {other._field_manager for other in components if isinstance(other, Reconciler)}
 
     def _warn(self, owner: View, reason: str, message: str, annotations: dict[str, str] | None = None) -> None:
         controller, subject = self._controller, (owner.uid, owner.generation, message)

@@ -22,7 +22,7 @@ from orchestrator.client.recorder import EventRecorder
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.served_kinds import discover_kinds
 from orchestrator.client.view import View
-from orchestrator.controllers.framework import actions
+from orchestrator.controllers.framework import actions, managers
 from orchestrator.controllers.framework.keys import Lookups, WatchedKind, own_keys, owner_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.reconciler import Reconciler, get_committed_revision
@@ -217,7 +217,7 @@ class Controller(Reconciler):
                 case actions.Apply(obj):
                     kind, metadata = await self._resolve_kind(obj), obj["metadata"]
                     place = _locate_object(kind, metadata.get("namespace") or view.namespace, metadata["name"])
-                    await self._applier.apply(view, kind, action, is_cache_current=place not in progress.written)
+                    await self.__applier.apply(view, kind, action, is_cache_current=place not in progress.written)
                     progress.written.add(place)
                 case actions.Delete(target):
                     kind = await self._resolve_kind(target.rest)
@@ -255,10 +255,20 @@ class Controller(Reconciler):
         return Lookups()
 
     @cached_property
-    def _applier(self) -> Applier:
+    def __applier(self) -> Applier:
         from orchestrator.controllers.framework.applying import Applier  # No built-in controller applies objects.
 
-        return Applier(self, self.__obstacles)
+        names = [self.former_managers] if isinstance(self.former_managers, str) else self.former_managers
+        former = {*names, self.__default_manager if self.manager else managers.SHARED_MANAGER}
+        return Applier(self, self.__obstacles, former_managers=former, owned_labels=self._owned_kinds)
+
+    @property
+    def _field_manager(self) -> str:
+        return self.manager or self.__default_manager
+
+    @cached_property
+    def __default_manager(self) -> str:
+        return managers.build_default_manager(self.kind, self.context.path.rpartition("/")[2])
 
     @cached_property
     def _owned_kinds(self) -> dict[str, Kind]:

@@ -135,6 +135,11 @@ class Reconciler(Actor):
 
     # -- for subclasses to call -----------------------------------------------------------------------------------
 
+    @property
+    def _field_manager(self) -> str:
+        """The manager under which this controller applies objects; "" if it cannot apply any."""
+        return ""
+
     def cache(self, kind: Kind) -> Cache:
         return self.caches[kind.label]
 

@@ -1,9 +1,11 @@
 """Starts a program's controller with its own identity, caches and Event writer."""
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any, Never
 
-from actors import Ref, child
+from msgspec.structs import replace
+
+from actors import Ref, child, transient
 from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
 from orchestrator.client.informers import Informers
@@ -16,19 +18,17 @@ from orchestrator.controllers.framework.creation import create_controller, selec
 from orchestrator.controllers.framework.standalone import EVENT_SOURCE, EVENTS_MAILBOX
 from orchestrator.embedding.own_controllers.monitor import ControllerMonitor
 from orchestrator.embedding.own_controllers.transport import ControllerTransport, HoldingWatcher
-
-if TYPE_CHECKING:
-    from orchestrator.embedding.runtime import EmbeddedRuntime
+from orchestrator.embedding.runtime import EmbeddedRuntime
 
 
 async def start_own_controller(
     runtime: EmbeddedRuntime, controller: type[Controller], name: str, identity: Identity, arguments: Mapping[str, Any]
-) -> Ref[Any]:
+) -> Ref[Never]:
     """The informers are the controller's children, so that it lists its objects again after a restart."""
     [arguments] = select_arguments([controller], arguments)
     transport = ControllerTransport(runtime, identity, name)
     client, monitor = Client(runtime.wrap_in_waking(transport)), ControllerMonitor(runtime, transport)
-    events: Ref[Any] = await runtime.system.spawn(
+    events: Ref[Never] = await runtime.system.spawn(
         child(lambda: EventWriter(client, EVENT_SOURCE), mailbox=EVENTS_MAILBOX)
     )
     runtime.own_controllers.append(events)
@@ -43,6 +43,7 @@ async def start_own_controller(
         instance._observe_reconcile = lambda key, failure: monitor.record_reconcile(instance, key, failure)
         return instance
 
-    ref: Ref[Any] = await runtime.system.spawn(build_component_spec(create, name))
+    spec = replace(build_component_spec(create, name), restart=transient)  # The monitor may stop it for good.
+    ref: Ref[Never] = await runtime.system.spawn(spec)
     runtime.own_controllers.append(ref)
     return ref

@@ -1,7 +1,6 @@
 """Follows the reconciles of a program's controller, for the plans that keep failing and those that never end."""
 
 from collections import Counter
-from typing import TYPE_CHECKING
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
@@ -9,11 +8,9 @@ from orchestrator.client.protocol import Request
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.embedding.errors import ControllerLoop
 from orchestrator.embedding.own_controllers.transport import ControllerTransport
+from orchestrator.embedding.runtime import EmbeddedRuntime
 from orchestrator.embedding.write_loops import describe_write
 from orchestrator.kubelet.runtime.notices import Cause
-
-if TYPE_CHECKING:
-    from orchestrator.embedding.runtime import EmbeddedRuntime
 
 USUAL_RECONCILES = 50
 """How often an object may be reconciled at one instant of virtual time before that counts towards a loop."""
@@ -74,5 +71,4 @@ class ControllerMonitor:
         """Without the controller, time can go on, and the method that waits can raise the error."""
         subject, text = f"{controller.kind.label} {key}", "" if write is None else describe_write(write)
         self._runtime.report_loop(ControllerLoop(type(controller).__name__, subject, text))
-        system = self._runtime.system
-        system.create_task(system.stop_actor(controller.context.ref), f"stop {controller.context.path}")
+        controller.context.stop()

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from weakref import WeakKeyDictionary
 
 from actors import Ref
@@ -14,10 +14,8 @@ from orchestrator.client.transport import Subscription
 from orchestrator.embedding.injection.active_faults import READ_VERBS, ClientCall
 from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
 from orchestrator.embedding.injection.link_transport import LinkTransport
+from orchestrator.embedding.runtime import EmbeddedRuntime
 from orchestrator.store.protocol import Changes, WatchEnded, WatchFrame
-
-if TYPE_CHECKING:
-    from orchestrator.embedding.runtime import EmbeddedRuntime
 
 
 class ControllerTransport(LinkTransport):
