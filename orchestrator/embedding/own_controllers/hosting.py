@@ -11,7 +11,7 @@ from orchestrator.client.informer import Informer
 from orchestrator.client.informers import Informers
 from orchestrator.client.messages import InformerRequest
 from orchestrator.client.protocol import Identity
-from orchestrator.client.recorder import EventRecorder, EventWriter
+from orchestrator.client.recorder import EventRecord, EventRecorder, EventRecords, EventWriter
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.creation import create_controller, select_arguments
@@ -28,7 +28,7 @@ async def start_own_controller(
     [arguments] = select_arguments([controller], arguments)
     transport = ControllerTransport(runtime, identity, name)
     client, monitor = Client(runtime.wrap_in_waking(transport)), ControllerMonitor(runtime, transport)
-    events: Ref[Never] = await runtime.system.spawn(
+    events: Ref[EventRecord | EventRecords] = await runtime.system.spawn(
         child(lambda: EventWriter(client, EVENT_SOURCE), mailbox=EVENTS_MAILBOX)
     )
     runtime.own_controllers.append(events)
