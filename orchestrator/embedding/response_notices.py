@@ -2,16 +2,17 @@
 
 import re
 from collections.abc import Callable, Iterable
+from functools import lru_cache
 
 from actors import Ref
 from orchestrator.api.custom.definition import build_deprecation_warning
 from orchestrator.api.schema import load_schema
 from orchestrator.apiserver.http.deprecations import get_deprecation_warning
+from orchestrator.client.cache import Cache
 from orchestrator.client.client import decode_status
-from orchestrator.client.informers import Informers
-from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS
 from orchestrator.client.protocol import ClientRequest, Request, Response, Target
 from orchestrator.client.transport import Subscription, Transport
+from orchestrator.client.view import View
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.embedding.injection.active_faults import READ_VERBS
 from orchestrator.kubelet.runtime.notices import MAX_TEXT_CHARACTERS, Cause, RunRecord
@@ -24,18 +25,24 @@ MISSING_PERMISSION = re.compile(
 
 
 class ResponseNotices:
-    def __init__(self, get_record: Callable[[], RunRecord], get_informers: Callable[[], Informers]) -> None:
+    def __init__(self, get_record: Callable[[], RunRecord]) -> None:
         self._get_record = get_record
-        self._get_informers = get_informers
+        self.definitions: Cache | None = None
+        """The cluster's CustomResourceDefinitions."""
         self.operator_users: set[str] = set()
         """The ServiceAccounts as which operators run. A test may well expect that another user is refused."""
 
-    async def record_response(self, user: str, request: Request, response: Response) -> None:
+    def record_response(self, user: str, request: Request, response: Response) -> None:
         """For a request by mailbox, whose response lacks the warning about a deprecated API."""
+        target = request.target
         if response.code == 403:
             self.record_refusal(user, str(decode_status(response).get("message", "")))
         elif response.code < 400:
-            self.record_warnings(request.target, (await self._find_deprecation(request.target), *response.warnings))
+            deprecation = _find_built_in_deprecation(target.group, target.version, target.resource)
+            if deprecation is None:
+                deprecation = self._find_custom_deprecation(target)
+            if deprecation or response.warnings:
+                self.record_warnings(target, (deprecation, *response.warnings))
 
     def record_warnings(self, target: Target, warnings: Iterable[str]) -> None:
         for warning in filter(None, warnings):
@@ -47,23 +54,30 @@ class ResponseNotices:
             account = user.removeprefix("system:serviceaccount:").replace(":", "/")
             self._get_record().add(Cause.PERMISSION, f"{account} {match[0]}")
 
-    async def _find_deprecation(self, target: Target) -> str:
-        if (resource := load_schema().resource(target.group, target.version, target.resource)) is not None:
-            return get_deprecation_warning(resource)
-        definitions = await self._get_informers().cache(CUSTOMRESOURCEDEFINITIONS)
-        if (definition := definitions.get_key(f"{target.resource}.{target.group}")) is None:
-            return ""
-        versions = (version for version in definition.spec["versions"] if version["name"] == target.version)
-        return build_deprecation_warning(definition.spec, next(versions, {}))
+    def _find_custom_deprecation(self, target: Target) -> str:
+        cache = self.definitions
+        definition = None if cache is None else cache.get_key(f"{target.resource}.{target.group}")
+        return definition.memoize(_list_deprecations).get(target.version, "") if definition else ""
+
+
+@lru_cache(maxsize=256)
+def _find_built_in_deprecation(group: str, version: str, plural: str) -> str | None:
+    """None if the kind is not built in."""
+    resource = load_schema().resource(group, version, plural)
+    return None if resource is None else get_deprecation_warning(resource)
+
+
+def _list_deprecations(definition: View) -> dict[str, str]:
+    spec = definition.spec
+    return {version["name"]: build_deprecation_warning(spec, version) for version in spec["versions"]}
 
 
 class NoticingTransport:
-    """Records the warnings about the program's own writes, as long as ``is_wanted``."""
+    """Records the warnings about the program's own writes."""
 
-    def __init__(self, inner: Transport, notices: ResponseNotices, is_wanted: Callable[[], bool]) -> None:
+    def __init__(self, inner: Transport, notices: ResponseNotices) -> None:
         self._inner = inner
         self._notices = notices
-        self._is_wanted = is_wanted
 
     @property
     def server(self) -> Ref[ClientRequest] | None:
@@ -75,14 +89,14 @@ class NoticingTransport:
 
     async def request(self, request: Request) -> Response:
         response = await self._inner.request(request)
-        if request.verb not in READ_VERBS and self._is_wanted():
-            await self._notices.record_response(ADMIN_IDENTITY.user, request, response)
+        if request.verb not in READ_VERBS:
+            self._notices.record_response(ADMIN_IDENTITY.user, request, response)
         return response
 
     async def batch(self, requests: list[Request]) -> list[Response]:
         responses = await self._inner.batch(requests)
         for request, response in zip(requests, responses, strict=True):
-            if response.warnings and self._is_wanted():
+            if response.warnings:
                 self._notices.record_warnings(request.target, response.warnings)
         return responses
 

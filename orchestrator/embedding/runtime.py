@@ -16,7 +16,7 @@ from orchestrator.apimachinery.conditions import (
     has_true_condition,
 )
 from orchestrator.client.client import Client
-from orchestrator.client.kinds import LEASES, NODES, SERVICEACCOUNTS, Kind
+from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, LEASES, NODES, SERVICEACCOUNTS, Kind
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig
 from orchestrator.cluster.errors import ConfigError
@@ -36,6 +36,7 @@ from orchestrator.embedding.virtual_time.idle import QUIET_SECONDS, RECOVERY_SEC
 from orchestrator.embedding.write_loops import KopfLoopDetector
 from orchestrator.keepalive import get_keep_alives
 from orchestrator.kubelet.runtime.behaviour import Rule
+from orchestrator.kubelet.runtime.notices import Cause
 from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, Retention
 
 if TYPE_CHECKING:
@@ -210,7 +211,8 @@ class EmbeddedRuntime(FaultyCluster):
             await self.system.spawn(IdlenessMonitor, self._idle, name="idleness")
             self.informers.on_subscribe = self._wake_for_subscriber
         admin_transport = self.wrap_in_waking(MailboxTransport(self.api, ADMIN_IDENTITY))
-        admin_transport = NoticingTransport(admin_transport, self.response_notices, self.usable.is_set)
+        admin_transport = NoticingTransport(admin_transport, self.response_notices)
+        self.response_notices.definitions = await self.informers.cache(CUSTOMRESOURCEDEFINITIONS)
         self.client = Client(TimeAdvancingTransport(admin_transport, self.request_time_context))
         await self._wait_until_usable()
 
@@ -266,6 +268,7 @@ class EmbeddedRuntime(FaultyCluster):
             await create_dns_service(self.client, self.network.dns_address, self.config.cluster_domain)
             await system_pods.create_workloads(self.client, list_node_names(self.config), is_real=is_real)
             await self._poll_until(lambda: system_pods.are_all_running(self.client, self.config.nodes))
+        self.record.discard(Cause.WARNING, lambda text: True)  # So far, only Podium has written objects.
         self.usable.set()
 
     async def _poll_until(self, check: Callable[[], Awaitable[bool]]) -> None:

@@ -130,7 +130,7 @@ class FaultyCluster(ClusterRuntime):
             daemon=daemon,
         )
         self.request_log = RequestLog()
-        self.response_notices = ResponseNotices(lambda: self.record, lambda: self.informers)
+        self.response_notices = ResponseNotices(lambda: self.record)
         self.http_server: EmbeddedServer | None = None
         """The HTTPS port, if the cluster has one."""
         self._listener = listener

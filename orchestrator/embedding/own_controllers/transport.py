@@ -51,7 +51,7 @@ class ControllerTransport(LinkTransport):
             code, response = error.code, Response(error.code, body=encode_part(error.status))
         finally:
             self._runtime.request_log.add(at, call, code, request)
-        await self._runtime.response_notices.record_response(self._user, request, response)
+        self._runtime.response_notices.record_response(self._user, request, response)
         return response
 
     async def batch(self, requests: list[Request]) -> list[Response]:
