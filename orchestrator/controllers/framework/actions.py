@@ -120,17 +120,17 @@ class Observed:
     )
     """The objects of each ``Reference`` of the controller, which its methods ``get`` and ``list`` return."""
 
-    def of(self, kind: str) -> Sequence[View]:
+    def of(self, resource: str) -> Sequence[View]:
         """The owned objects of a kind, such as ``"secrets"`` or ``"jobs.batch"``. Raises ``KeyError``.
 
         The attribute ``secrets`` is short for ``of("secrets")``, and ``secret`` for the first of them or None.
         """
-        label = kind.partition("/")[0]
+        label = resource.partition("/")[0]
         return self._find_cache(label, (label,)).by_owner(self.owner_uid)
 
-    def get(self, kind: str, name: str) -> View | None:
+    def get(self, resource: str, name: str) -> View | None:
         """The owned object of this kind and name, or None."""
-        return next((view for view in self.of(kind) if view.name == name), None)
+        return next((view for view in self.of(resource) if view.name == name), None)
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
