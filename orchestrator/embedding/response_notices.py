@@ -46,7 +46,7 @@ class ResponseNotices:
 
     def record_warnings(self, target: Target, warnings: Iterable[str]) -> None:
         for warning in filter(None, warnings):
-            subject = f"{target.resource}/{target.name}".rstrip("/")
+            subject = f"{target.resource}/{target.name}".rstrip("/")[: MAX_TEXT_CHARACTERS // 2]
             self._get_record().add(Cause.WARNING, f"{subject}: {warning}"[: MAX_TEXT_CHARACTERS + 1])
 
     def record_refusal(self, user: str, message: str) -> None:
