@@ -12,6 +12,7 @@ import anyio
 
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors.actor import Actor
+from actors.encoding.custom_types import Exact
 from actors.errors import Refused
 from actors.exit import Exit
 from actors.message import Ask
@@ -27,11 +28,11 @@ class Where(Enum):
     """For functions that compute. The process of an abandoned job is killed."""
 
 
-class Run(Ask[Any], wire_name="actors.blocking.Run"):
+class Run(Ask[Exact], wire_name="actors.blocking.Run"):
     """To a pool: call ``function``, named as ``module:qualified.name``, with ``args``. Created by ``run``."""
 
     function: str
-    args: tuple[Any, ...] = ()
+    args: tuple[Exact, ...] = ()
 
 
 def run(function: Callable[..., Any], *args: Any) -> Run:

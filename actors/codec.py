@@ -9,6 +9,7 @@ frames share. A body with a time zone or a pydantic model also has a supplement 
 """
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -16,13 +17,14 @@ import msgpack
 import msgspec
 
 from actors._core.call import read_call
-from actors.encoding.annotations import read_annotations
+from actors.encoding.annotations import read_fields
 from actors.encoding.custom_types import Address as Address
 from actors.encoding.custom_types import decode_custom_value, encode_custom_value
-from actors.encoding.declared import describe_redefinition
+from actors.encoding.declared import describe_redefinition, read_field_types
+from actors.encoding.doubts import holders
 from actors.encoding.report import Report
-from actors.encoding.supplement import WRAPPED, split_extension
-from actors.encoding.typed import Formats, TypedCodec
+from actors.encoding.supplement import STANDALONE, WRAPPED, split_extension, split_record
+from actors.encoding.typed import Formats, TypedCodec, read_standalone
 from actors.errors import Unpackable
 from actors.log import warn_once
 from actors.message import (
@@ -115,6 +117,7 @@ class Codec:
         """By message type. Most entries are ``encode_raw``, and ``encode`` adds the missing ones."""
         self.reply_encoders: dict[type, Encoder] = {}
         self._typed_codecs: dict[tuple[Any, str], TypedCodec] = {}
+        self._reply_codecs: dict[type, TypedCodec] = {}
         self._decoders: dict[type[Message], Callable[[bytes], Any]] = {}
         self.reply_decoders: dict[type[Message], Callable[[bytes], Any]] = {}
         self._routes_by_type: dict[type[Message], Route] = {}
@@ -123,9 +126,15 @@ class Codec:
         """For each actor class, the table by which its actors decode messages."""
         self._accepted: dict[type, tuple[type, ...]] = {}
         register_type_table(self)
+        holders.add(self)
+
+    def forget_tests(self) -> None:
+        self.encoders.clear()
+        self.reply_encoders.clear()
 
     def clear_caches(self) -> None:
         self._decoders.clear()
+        self._reply_codecs.clear()
         self._typed_codecs.clear()
         self.reply_decoders.clear()
         self._routes_by_type.clear()
@@ -151,7 +160,7 @@ class Codec:
         return find_type(self.resolve_route(frame[0]).type_name) or Ask
 
     def get_typed_codec(self, annotation: Any, subject: str = "") -> TypedCodec:
-        """The codec for values of ``annotation``, which warnings call ``subject`` or else by their class."""
+        """The codec for values of a resolved ``annotation``, which errors call ``subject`` or else by their class."""
         subject = subject or getattr(annotation, "__qualname__", "")
         try:
             typed = self._typed_codecs.get((annotation, subject))
@@ -162,34 +171,29 @@ class Codec:
         return typed
 
     def get_reply_codec(self, cls: type[Message]) -> TypedCodec:
-        return self.get_typed_codec(reply_type(cls), f"{cls.__qualname__} reply")
+        typed = self._reply_codecs.get(cls)
+        if typed is None:
+            typed = self.get_typed_codec(reply_type(cls), f"{cls.__qualname__} reply")
+            with suppress(Exception):  # An unknown name in the reply type may be defined later.
+                typed.get_plain_decoder()
+                self._reply_codecs[cls] = typed
+        return typed
 
     def _add_encoder(self, cls: type) -> Encoder:
-        typed = self.get_typed_codec(cls)
-        return self._register_encoder(self.encoders, cls, typed, typed.encode_embedded)
+        encode = self.encoders[cls] = self.get_typed_codec(cls).build_encoder(is_message=True)
+        return encode
 
     def _add_reply_encoder(self, cls: type[Message]) -> Encoder:
-        typed = self.get_reply_codec(cls)
-        return self._register_encoder(self.reply_encoders, cls, typed, typed.encode_wrapped)
+        encode = self.reply_encoders[cls] = self.get_reply_codec(cls).build_encoder(is_message=False)
+        return encode
 
-    def _register_encoder(self, table: dict[type, Encoder], cls: type, typed: TypedCodec, whole: Encoder) -> Encoder:
-        """Add an encoder that checks the first values, and then replaces itself with the encoder that it wraps."""
-        encode = whole if typed.needs_supplement else self.encode_raw
-
-        def encode_and_check(value: Any) -> bytes:
-            body = encode(value)
-            if typed.is_checked:
-                typed.check_sample(value, body)
-            else:
-                table[cls] = encode
-            return body
-
-        table[cls] = encode_and_check if typed.is_checked else encode
-        return table[cls]
-
-    def encode_shared(self, message: Shared) -> SplitBody:
-        """Encode a ``Shared`` message without copying its last field. Raises ``Unpackable``."""
+    def encode_shared(self, message: Shared) -> bytes:
+        """Encode a ``Shared`` message, if possible without copying its last field. Raises ``Unpackable``."""
         *fields, rest = msgspec.structs.astuple(message)
+        if self.encoders.get(type(message)) is not self.encode_raw:
+            head = msgspec.structs.replace(message, **{message.__struct_fields__[-1]: memoryview(b"")})
+            if split_record(self.encode(head))[1]:
+                return self.encode(message)
         body = SplitBody(self.encode_value(fields))
         body.rest = rest
         return body
@@ -240,16 +244,13 @@ class Codec:
 
     def _find_undecodable_field(self, cls: type[Message]) -> str:
         """The first field whose type cannot be decoded, or "" if all can."""
-        try:
-            fields = msgspec.structs.fields(cls)
-        except NameError as error:  # A field's type was imported for type checkers only.
-            hints = [hint for base in cls.__mro__ for hint in read_annotations(base).items()]
-            return next((name for name, hint in hints if str(error.name) in str(hint)), "")
-        for field in fields:
+        if unknown := [name for name, field in read_fields(cls).items() if field.error]:
+            return unknown[0]
+        for name, hint in read_field_types(cls).items():
             try:
-                self.get_typed_codec(field.type).get_plain_decoder()
+                self.get_typed_codec(hint).get_plain_decoder()
             except Exception:
-                return field.name
+                return name
         return ""
 
     def resolve_route(self, envelope: bytes) -> Route:
@@ -359,8 +360,10 @@ class Codec:
         if code == REF:
             node, _, path = str(data, "utf-8").partition("/")
             return self._create_ref(path, node)
-        if code == WRAPPED:  # The reader has no annotation, and thus no use for the supplement.
-            return self.decode_value(split_extension(bytes(data))[0])
+        if code == WRAPPED:  # Without an annotation, the reader has no use for any other supplement.
+            plain, supplement = split_extension(bytes(data))
+            is_standalone = supplement[:1] == STANDALONE
+            return read_standalone(self.formats, supplement) if is_standalone else self.decode_value(plain)
         raise ValueError(f"expected extension type {REF} (a ref), found {code}")
 
 
@@ -416,7 +419,7 @@ def contiguous_body(frame: Frame) -> bytes:
         return body
     cls = find_type(msgpack.unpackb(frame[0])[0])
     assert cls is not None, "it was made here"
-    names = [field.name for field in msgspec.structs.fields(cls)]
+    names = cls.__struct_fields__
     return msgspec.msgpack.encode(dict(zip(names, [*msgspec.msgpack.decode(body), body.rest], strict=True)))
 
 
@@ -427,13 +430,10 @@ def _build_shared_decoder(
 
     Such a body is a ``SplitBody``. Raises ``TypeError`` if the type's last field is not a ``memoryview``.
     """
-    fields = msgspec.structs.fields(cls)
-    last_field = fields[-1] if fields else None
-    if last_field is None or last_field.type is not memoryview:
-        raise TypeError(
-            f"{type_name(cls)}: expected a memoryview as the last field, found {last_field and last_field.type}"
-        )
-    decode_head = build_decoder(tuple[tuple(field.type for field in fields[:-1])])  # type: ignore[misc]
+    *head, last = read_field_types(cls).values() or [None]
+    if last is not memoryview:
+        raise TypeError(f"{type_name(cls)}: expected a memoryview as the last field, found {last}")
+    decode_head = build_decoder(tuple[tuple(head)])  # type: ignore[misc]
 
     def decode_shared(body: bytes) -> Any:
         return cls(*decode_head(body), body.rest) if isinstance(body, SplitBody) else decode(body)

@@ -1,12 +1,12 @@
 """Message types, and the registry that finds them by name when a frame is decoded."""
 
 import weakref
-from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar, dataclass_transform, get_args, get_origin
+from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar, dataclass_transform
 
 import msgspec
 
-from actors.encoding.annotations import evaluate_annotation
+from actors.encoding.annotations import find_type_argument
+from actors.encoding.custom_types import Exact
 
 R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
@@ -134,7 +134,7 @@ class Progress(Tell, wire_name="actors.message.Progress"):
     """Reports the progress of a worker's job to the worker's parent. Only ``Jobs`` records it."""
 
     worker: str
-    value: Any
+    value: Exact
 
 
 class TellOf(Protocol[M]):
@@ -168,15 +168,3 @@ def register_type_table(table: TypeTable) -> None:
 def reply_type(cls: type[Message]) -> Any:
     """The reply type of an ``Ask`` subclass; Any if it does not specify one."""
     return find_type_argument(cls, Ask)
-
-
-def find_type_argument(cls: type, generic: type) -> Any:
-    """The type that ``cls`` passes to its base class ``generic``; Any if it passes none."""
-    for base in cls.__mro__:
-        for origin in base.__dict__.get("__orig_bases__", ()):
-            if get_origin(origin) is generic:
-                (reply,) = get_args(origin)
-                with suppress(Exception):  # A quoted name that is unknown is reported when a decoder needs it.
-                    reply = evaluate_annotation(base, reply, include_extras=True)
-                return Any if isinstance(reply, TypeVar) else reply
-    return Any

@@ -20,6 +20,8 @@ from actors.message import AskOf, StreamedOf, TellOf
 from actors.remoting.errors import UNREADABLE, FrameTooLarge
 
 if TYPE_CHECKING:
+    from uuid import UUID
+
     from actors._core.cell import Cell, Watcher
     from actors._core.runtime import Runtime
     from actors.codec import Frame
@@ -342,7 +344,7 @@ class Ref(Address, Generic[P]):
         else:
             cell.watch(watcher)
 
-    def of(self, key: str | int) -> Ref[P]:
+    def of(self, key: str | int | UUID) -> Ref[P]:
         """The actor of ``key``, if this is the address of a ``Keyed``. It need not exist yet."""
         name = name_of_key(str(key))
         if not name:

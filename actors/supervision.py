@@ -16,6 +16,7 @@ from typing import (
     Unpack,
     overload,
 )
+from uuid import UUID
 
 import msgspec
 
@@ -27,6 +28,7 @@ from actors.remoting.factories import import_name
 
 M = TypeVar("M", contravariant=True, default=Any)
 Args = TypeVarTuple("Args")
+Key = TypeVar("Key", str, int, UUID)
 Params = ParamSpec("Params")
 Constructor = TypeVar("Constructor", bound=Callable[..., None])
 
@@ -181,12 +183,14 @@ class DynamicSupervisor(msgspec.Struct, frozen=True):
 class Keyed(msgspec.Struct, Generic[M], frozen=True):
     """An actor for each key, addressed as ``ref.of(key)``. It is created by its first message.
 
-    ``actor`` is its factory or spec; the key, a string, precedes the arguments, except those of ``Pool``, ``Jobs``
-    and ``Topic``. After ``idle_seconds`` without messages or other work the actor is stopped, and the next message
+    ``actor`` is its factory or spec; the key precedes the arguments, except those of ``Pool``, ``Jobs`` and
+    ``Topic``. The key is a string, unless its parameter is annotated as ``int`` or ``UUID``.
+
+    After ``idle_seconds`` without messages or other work the actor is stopped, and the next message
     creates another. Messages that arrive while the actor stops wait for the new actor.
     """
 
-    actor: Callable[[str], Receives[M]] | ChildSpec[M] | Callable[[], NeedsNoKey]
+    actor: Callable[[str], Receives[M]] | Callable[[int], Receives[M]] | Callable[[UUID], Receives[M]] | ChildSpec[M] | Callable[[], NeedsNoKey]
     idle_seconds: float | None = 300.0
     """The time after which an idle actor is stopped; None keeps the actors."""
     intensity: Intensity = Intensity()
@@ -203,7 +207,7 @@ def child(factory: Callable[[*Args], Receives[M]], *args: *Args, **options: Unpa
 def child(factory: Keyed[M] | Tree, **options: Unpack[ChildOptions]) -> ChildSpec[M]: ...
 @overload  # This overload is for the actors of a ``Keyed``, which passes the key as the first argument.
 def child(
-    factory: Callable[[str, *Args], Receives[M]], *args: *Args, **options: Unpack[ChildOptions]
+    factory: Callable[[Key, *Args], Receives[M]], *args: *Args, **options: Unpack[ChildOptions]
 ) -> ChildSpec[M]: ...
 @overload
 def child(

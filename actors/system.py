@@ -85,7 +85,7 @@ class System(Runtime):
     - ``store``: keeps the ``Durable`` fields of actors: the path of an SQLite file, or an object with the methods of
       ``actors.durable.store.Store``. With a ``SharedStore``, which is ``EtcdStore`` of
       ``actors.durable.etcd`` or ``PostgresStore`` of ``actors.durable.postgres``, systems share ``Keyed`` actors.
-    - ``stable_name``: declares that ``name`` is the same in each run, although it looks random (guarantee 24.4).
+    - ``stable_name``: ``name`` and the names of job queues are the same in each run, although they look random.
     - ``network`` and ``limits``: how connections to other nodes are made, and their bounds.
     """
 
@@ -254,6 +254,11 @@ class System(Runtime):
         if cell is None or not isinstance(cell.spec.factory, Keyed):
             raise ValueError(f"expected a Keyed actor of this system, found {keyed!r}")
         return await list_stored_keys(cell, after, limit)
+
+    async def _has_stored_key(self, keyed: Cell, name: str) -> bool:
+        from actors.durable.key_listing import has_stored_key
+
+        return await has_stored_key(keyed, name)
 
     # Other nodes
 

@@ -1,10 +1,9 @@
 """Finds the message types in the annotation of an actor's ``receive``, so that other types are refused, not lost."""
 
 from functools import lru_cache
-from types import UnionType
-from typing import Any, Protocol, Union, get_args, get_origin
+from typing import Any, Protocol
 
-from actors.encoding.annotations import evaluate_annotation, read_annotations
+from actors.encoding.annotations import find_bindings, find_class, list_union_members, read_first_parameter
 
 MAX_CACHED_METHODS = 256
 
@@ -20,31 +19,30 @@ def find_accepted_types(cls: type, root: type) -> tuple[type, ...] | None:
         receive = vars(base).get("receive")
         if receive is None:
             continue
-        types = read_annotated_types(receive)
+        types = read_annotated_types(receive, cls, base)
         if types is None:
             return None
         accepted += types
     return tuple(accepted) or None
 
 
-def read_annotated_types(receive: Any) -> list[type] | None:
-    """The types in the annotation of the method's argument; None if it has no annotation or accepts any type."""
-    code = getattr(receive, "__code__", None)
-    if code is None or code.co_argcount < 2:
+def read_annotated_types(method: Any, cls: type, base: type) -> list[type] | None:
+    """The types in the annotation of the argument of a method that ``cls`` has from ``base``; None for any type."""
+    if not hasattr(method, "__code__"):
         return None
     try:
-        return _evaluate_annotation(receive, code.co_varnames[1])
+        return _read_types(method, cls if getattr(base, "__parameters__", ()) else base, base)
     except Exception:  # The annotation cannot be evaluated, or uses a name that only type checkers know.
         return None
 
 
 @lru_cache(MAX_CACHED_METHODS)
-def _evaluate_annotation(receive: Any, argument: str) -> list[type] | None:
+def _read_types(method: Any, cls: type, base: type) -> list[type] | None:
     """The result is cached and shared, because many classes inherit one ``receive``. Failures are not cached."""
-    hint = evaluate_annotation(receive, read_annotations(receive).get(argument, object))
-    hint = getattr(hint, "__value__", hint)  # Resolves an alias declared with ``type``.
-    hints = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
-    types = [get_origin(hint) or hint for hint in hints]
+    hint, error, _ = read_first_parameter(method, find_bindings(cls).get(base), skipped=1)
+    if error is not None:
+        raise error
+    types = list(map(find_class, list_union_members(hint)))
     if not all(isinstance(type_, type) and type_ not in (Any, object) for type_ in types):
         return None
     if any(Protocol in type_.__bases__ for type_ in types):

@@ -2,7 +2,9 @@
 
 import zlib
 from collections.abc import Awaitable
+from contextlib import suppress
 from typing import Any
+from uuid import UUID
 
 import msgspec
 
@@ -12,6 +14,7 @@ from actors._core.drain import count_handled_remotely, has_placed_actors, has_wo
 from actors._core.next_instance import NextInstanceWatch, Watches
 from actors._core.owned import start_background
 from actors._core.restart_manager import RestartManager
+from actors.encoding.annotations import find_class, read_first_parameter
 from actors.errors import ActorError, KeyRefused, StartFailed, StateUnreadable
 from actors.exit import CRASHED, IDLE, MOVED, NORMAL, SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.log import log
@@ -31,7 +34,7 @@ MAX_LOGGED_PATH = 200
 class KeyedRestartManager(RestartManager):
     """The children of a ``Keyed`` actor."""
 
-    __slots__ = ("_claims", "_idle_seconds", "_passes_key", "_template", "_watches", "successors")
+    __slots__ = ("_claims", "_idle_seconds", "_key_type", "_passes_key", "_template", "_watches", "successors")
 
     def __init__(self, cell: Cell, keyed: Keyed) -> None:
         super().__init__(cell, intensity=keyed.intensity)
@@ -40,6 +43,8 @@ class KeyedRestartManager(RestartManager):
         actor: Any = keyed.actor
         self._template = actor if isinstance(actor, ChildSpec) else child(actor)
         self._passes_key = not hasattr(getattr(self._template.factory, "__init__", None), "_omits_key")
+        annotated = find_class(read_first_parameter(self._template.factory).hint) if self._passes_key else str
+        self._key_type: Any = annotated if annotated in (int, UUID) else str
         # Report wrong factory arguments now, not at the first message.
         self._template._check_arguments(*self._list_key_arguments("key"))
         claims = cell.system.claims
@@ -93,8 +98,33 @@ class KeyedRestartManager(RestartManager):
         args = (*self._list_key_arguments(name), *template.args)
         return msgspec.structs.replace(template, args=args, name=name, nodes=nodes)
 
-    def _list_key_arguments(self, name: str) -> list[str]:
-        return [key_of_name(name)] if self._passes_key else []
+    def _list_key_arguments(self, name: str) -> list[Any]:
+        return [self._parse_key(key_of_name(name))] if self._passes_key else []
+
+    def _parse_key(self, key: str) -> Any:
+        with suppress(ValueError):
+            return self._key_type(key)
+        return key  # It was stored before the constructor had its annotation.
+
+    async def _admit_key(self, cell: Cell) -> bool:
+        """Refuse a new key that is not the usual text of its value, because two actors would then have one ID."""
+        key = key_of_name(cell.name)
+        value = self._parse_key(key)
+        if type(value) is self._key_type and str(value) == key:
+            return True
+        remedy = "annotate the key as str" if type(value) is str else f"write {str(value)!r}, or annotate the key as str"
+        cause = f"the key {key[:MAX_LOGGED_PATH]!r} is not the usual text of its type {self._key_type.__name__}: {remedy}"
+        try:
+            if await cell.system._has_stored_key(self._cell, cell.name):
+                return not self._should_skip_restart(cell)
+        except ActorError as error:
+            cause = str(error)
+        self._refuse_key(cell, cause)
+        return False
+
+    def _refuse_key(self, cell: Cell, cause: str) -> None:
+        cell.start_failed, self._get_restart_state(cell).task = True, None
+        lifecycle.mark_dead(cell, Exit(CRASHED, cause))
 
     def remove(self, cell: Cell) -> None:
         """Forget a dead child. Messages that came while it was being stopped go to the next actor of its key."""
@@ -115,7 +145,8 @@ class KeyedRestartManager(RestartManager):
 
     async def _start_first_instance(self, cell: Cell) -> None:
         """Start an instance for the queued messages. This does not count as a restart."""
-        if self._claims is not None and not await self._find_host(cell):
+        is_admitted = self._key_type is str or await self._admit_key(cell)
+        if not is_admitted or (self._claims is not None and not await self._find_host(cell)):
             self._get_restart_state(cell).task = None
             lifecycle.mark_dead(cell, Exit(SHUTDOWN))
             return
@@ -140,8 +171,7 @@ class KeyedRestartManager(RestartManager):
                 spec = await cell.system._choose_host(cell, self._build_child_spec(cell.name))
             except KeyRefused as refusal:
                 log.warning("the store refuses a key", actor=cell.path[:MAX_LOGGED_PATH], error=str(refusal))
-                cell.start_failed, self._get_restart_state(cell).task = True, None
-                lifecycle.mark_dead(cell, Exit(CRASHED, f"its key is refused by {refusal}"))
+                self._refuse_key(cell, f"its key is refused by {refusal}")
                 return False
             except ActorError as error:
                 if type(error) is not type(failure):

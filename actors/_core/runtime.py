@@ -81,6 +81,7 @@ class Runtime(ABC):
         self.spans: Spans | None = None
         self.journal: Journal | None = None
         self.claims: Claims | None = None
+        self._has_stable_name = False
         self.placed_keys: set[str] = set()
         """In a worker process, the paths of the actors whose stand-ins belong to a ``Keyed``."""
         self.state_keys: dict[str, str] = {}
@@ -146,6 +147,10 @@ class Runtime(ABC):
     @abstractmethod
     def _create_keyed_cell(self, path: str) -> Cell | None:
         """Create the actor of a key for its first message; None if ``path`` is not below a ``Keyed``."""
+
+    @abstractmethod
+    async def _has_stored_key(self, keyed: Cell, name: str) -> bool:
+        """Whether the store has anything of the child ``name`` of ``keyed``. Raises ``StoreFailed``."""
 
     @abstractmethod
     async def _choose_host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:

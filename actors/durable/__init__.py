@@ -11,7 +11,7 @@ Modules in reading order:
   ``fingerprint`` (recognizes a repeat), ``canonical`` (one encoding for equal values), ``digest`` (the hash of 0.7.0).
 - A changed class: ``migrations/``. Fields with many entries: ``large/``.
 - Stored work: ``schedule`` (due times on the wall clock), ``reminders``,
-  ``stranded`` (warns about names under which the work would not be found again).
+  ``stranded`` (refuses names under which the work would not be found again).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared
   database), ``isolation`` (a refused key fails alone), ``wakeups`` (starts the keys whose stored work is due),
   ``key_listing``, ``prefix_listing``, ``addresses`` (where the other systems listen), ``accepted`` (what a stop

@@ -9,7 +9,7 @@ import msgspec
 from actors.codec import Codec
 from actors.durable.large.mapping import LargeDict
 from actors.durable.migrations.plain_data import list_extra_paths, merge_unknown_data
-from actors.durable.read_back import check_read_back, warn_about_type_change
+from actors.durable.read_back import check_read_back
 from actors.durable.snapshot import EncodedFields
 from actors.encoding.records import add_omitted_defaults, store_class_defaults
 from actors.encoding.supplement import unwrap, wrap
@@ -55,9 +55,6 @@ class FieldCodec:
         has_new_values = not self.types.keys() <= stored.keys()
         for name in self.types.keys() & stored.keys():
             value = decode_named(name, self.types[name], unwrap(stored[name]))
-            default = getattr(self._actor, name, None)
-            if type(value) in (dict, list, set) and type(value) in type(default).__mro__[1:]:
-                warn_about_type_change(self.types[name], default, value)
             setattr(self._actor, name, value)
             body = self._checked[name] = self.types[name].encode_wrapped(value)
             if self._has_new_defaults(name, value, body, stored[name]):

@@ -10,14 +10,15 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator
 from functools import lru_cache
 from itertools import chain, islice, permutations, product
-from typing import Any, get_origin
+from typing import Any
 from zlib import crc32
 
 import msgspec
 
 from actors.durable.canonical import CanonicalEncoder, Encode
+from actors.encoding.annotations import find_class, list_union_members
 from actors.encoding.custom_types import is_pydantic_model, is_record
-from actors.encoding.declared import iter_hints, list_union_members
+from actors.encoding.declared import iter_hints
 from actors.message import type_name
 
 HASH_BYTES = 8
@@ -142,7 +143,7 @@ def _find_declared_classes(message_type: type) -> dict[type, int | None]:
     """The classes with fields that the annotations name, each with its position in a union of several, or None."""
     declared: dict[type, int | None] = {}
     for hint in iter_hints(message_type):
-        members = (get_origin(member) or member for member in list_union_members(hint))
+        members = map(find_class, list_union_members(hint))
         classes = [_remove_parameters(member) for member in members if _has_fields(member)]
         for position, cls in enumerate(classes):
             if declared.get(cls) is None:

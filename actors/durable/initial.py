@@ -2,16 +2,17 @@
 
 import ast
 import dataclasses
-import types
 from contextlib import suppress
 from copy import deepcopy
 from functools import lru_cache
-from typing import Any, Union, get_args, get_origin
+from typing import Any
+from uuid import UUID
 
 import msgspec
 
 from actors.durable.large.mapping import LargeDict
 from actors.durable.lookalikes import parse_method
+from actors.encoding.annotations import find_class, list_union_members
 from actors.ref import name_of_key
 
 MAX_CACHED_CLASSES = 256
@@ -40,11 +41,10 @@ def set_defaults(actor: Any, field_types: dict[str, Any], actor_name: str) -> li
 
 def _build_empty_value(actor: Any, name: str, type_: Any) -> Any:
     """The value of a field without a default, such as 0 or an empty list."""
-    origin = get_origin(type_) or type_
-    if origin in (Union, types.UnionType) and type(None) in get_args(type_):
+    if type(None) in map(find_class, list_union_members(type_)):
         return None
     try:
-        return origin()
+        return find_class(type_)()
     except TypeError as error:
         raise TypeError(f"{type(actor).__qualname__}.{name} needs a default: {error}") from error
 
@@ -54,7 +54,7 @@ def _is_constant_of_constructor(actor: Any, name: str, actor_name: str) -> bool:
     value = getattr(actor, name)
     if isinstance(value, list | dict | set | LargeDict) and not value:
         return True
-    if isinstance(value, str) and name_of_key(value) == actor_name:
+    if isinstance(value, str | int | UUID) and name_of_key(str(value)) == actor_name:
         return True
     return (name, type(value), value) in _list_assigned_literals(actor.__class__)
 

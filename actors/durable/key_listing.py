@@ -23,6 +23,15 @@ async def list_stored_keys(keyed: Cell, after: str, limit: int) -> list[str]:
     return [key_of_name(name) for name in names if name not in erased][:limit]
 
 
+async def has_stored_key(keyed: Cell, name: str) -> bool:
+    """Whether ``list_stored_keys`` would list the key of the child ``name``."""
+    if (journal := keyed.system.journal) is None:
+        return False
+    key = f"{_find_parent_process_key(keyed) or keyed.path}/{name}"
+    stored = await journal.load(key)
+    return bool(stored.state or stored.events or await journal.list_keys(f"{key}/", "", 1))
+
+
 async def _list_names(journal: Journal, prefix: str, after: str, limit: int) -> list[str]:
     """The first names after ``after`` that follow ``prefix`` in the store's keys, up to the next slash."""
     await journal.flush()

@@ -6,12 +6,12 @@ import re
 import sys
 from collections.abc import Container, Iterable, Iterator
 from tokenize import TokenError
-from types import FunctionType
-from typing import Annotated, Any, get_args, get_origin
+from types import FunctionType, GenericAlias
+from typing import Any, TypeAliasType, get_args
 
 from actors.durable import DURABLE_MARKER, Durable
-from actors.durable.fields import evaluate_field_annotation
-from actors.encoding.annotations import read_annotations
+from actors.durable.fields import is_durable
+from actors.encoding.annotations import read_annotations, resolve
 
 MAX_DEPTH = 8
 """How deep an annotation is searched. An alias can refer to itself."""
@@ -44,21 +44,18 @@ def _list_declarations(cls: type, *, follows_root: bool) -> Iterator[tuple[str, 
 
 
 def _list_marked_annotations(cls: type) -> list[str]:
-    try:
-        hints = read_annotations(cls)
-        return [name for name, hint in hints.items() if _has_marker(evaluate_field_annotation(cls, name, hint))]
-    except NameError, TypeError:  # A name is known only to type checkers.
-        return []
+    return [name for name, hint in read_annotations(cls).items() if _has_marker(resolve(hint, cls).hint)]
 
 
 def _has_marker(hint: Any, depth: int = MAX_DEPTH) -> bool:
-    parts = (hint.__value__,) if type(hint).__name__ == "TypeAliasType" else get_args(hint)
+    parts = (hint.__value__,) if isinstance(hint, TypeAliasType) else get_args(hint)
     return hint is DURABLE_MARKER or (depth > 0 and any(_has_marker(part, depth - 1) for part in parts))
 
 
 def _is_durable_type(value: Any) -> bool:
     """Compares the class first, because any other access to a lazy proxy can have effects."""
-    return type(value) is type(Durable) and get_origin(value) is Annotated and DURABLE_MARKER in value.__metadata__
+    is_alias = type(value) is TypeAliasType or (type(value) is GenericAlias and type(value.__origin__) is TypeAliasType)
+    return is_durable(resolve(value).hint) if is_alias else type(value) is type(Durable) and is_durable(value)
 
 
 def _list_aliases(module: str) -> set[str]:

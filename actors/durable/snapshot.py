@@ -2,12 +2,14 @@
 
 A snapshot is a MessagePack map from the name of each field to its value. The supplement of a field has its own entry,
 and so do the *notes*, which tell the data that the actor has written from the data that a start has added. Earlier
-releases ignore these entries.
+releases ignore these entries. If the store has no room for the notes, they are compressed against the fields.
 
 A state with a migration number is an array of that number and the map, which earlier releases refuse.
 """
 
+import math
 import zlib
+from typing import Any
 
 import msgspec
 
@@ -16,6 +18,9 @@ from actors.encoding.supplement import KEY, unwrap, wrap
 EncodedFields = dict[str, bytes]
 """By name. A value with a supplement is wrapped."""
 NOTES = f"{KEY}//notes"
+COMPRESSED_NOTES = f"{KEY}//compressed notes"
+NOTES_LEVEL = 12
+"""From this level on, zstd finds the copies in a prefix of a few megabytes."""
 REMINDERS = "//reminders"
 """In a snapshot, the map of all reminders. As an event, the map of changed reminders, with nil for a deleted one."""
 TOMBSTONE = msgspec.msgpack.encode({f"{KEY}//erased": True})
@@ -73,10 +78,18 @@ def decode_snapshot(data: bytes) -> Snapshot:
         checksum, notes = _decode_notes(entries[NOTES])
         if checksum == _compute_checksum(snapshot.fields):  # The first releases keep the notes when they change fields.
             snapshot.notes = notes
+    elif COMPRESSED_NOTES in entries:
+        checksum, compressed = msgspec.msgpack.decode(entries[COMPRESSED_NOTES], type=tuple[int, bytes])
+        if checksum == _compute_checksum(snapshot.fields):
+            from compression import zstd  # rarely needed
+
+            notes_data = zstd.decompress(compressed, _build_prefix(snapshot.fields))
+            snapshot.notes = msgspec.msgpack.decode(notes_data, type=Notes)
     return snapshot
 
 
-def encode_snapshot(snapshot: Snapshot) -> bytes:
+def encode_snapshot(snapshot: Snapshot, max_bytes: float = math.inf) -> bytes:
+    """The result is larger than ``max_bytes`` only if it does not fit with compressed notes either."""
     entries: dict[str, object] = {}
     for name, body in snapshot.fields.items():
         plain, supplement = unwrap(body)
@@ -87,7 +100,21 @@ def encode_snapshot(snapshot: Snapshot) -> bytes:
         entries[REMINDERS] = msgspec.Raw(snapshot.reminders)
     if snapshot.notes is not None and snapshot.notes != Notes():
         entries[NOTES] = (_compute_checksum(snapshot.fields), snapshot.notes)
-    return msgspec.msgpack.encode((snapshot.number, entries) if snapshot.number else entries)
+    state = (snapshot.number, entries) if snapshot.number else entries
+    data = msgspec.msgpack.encode(state)
+    if len(data) <= max_bytes or entries.pop(NOTES, None) is None:
+        return data
+    from compression import zstd  # rarely needed
+
+    notes = zstd.compress(msgspec.msgpack.encode(snapshot.notes), NOTES_LEVEL, zstd_dict=_build_prefix(snapshot.fields))
+    entries[COMPRESSED_NOTES] = (_compute_checksum(snapshot.fields), notes)
+    return msgspec.msgpack.encode(state)
+
+
+def _build_prefix(fields: EncodedFields) -> Any:
+    from compression import zstd
+
+    return zstd.ZstdDict(msgspec.msgpack.encode(fields).ljust(8), is_raw=True).as_prefix
 
 
 def list_differences(written: EncodedFields, fields: EncodedFields) -> EncodedFields:

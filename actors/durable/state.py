@@ -34,6 +34,8 @@ INLINE_REMINDER_BYTES = 4 << 10
 """While its reminders take no more than this, an actor without events writes a snapshot for each change."""
 MAX_CHECKED_EVENTS = 16
 """A message that records more events is stored as a snapshot, which is cheaper than checking the fields each time."""
+CHANGE_MARGIN_BYTES = 64 << 10
+"""The room that notes leave in a change for its reminders and replies."""
 FIELDS = "//fields"
 """The event that replaces the fields of the snapshot. All events of the application apply on top, also earlier ones."""
 CHANGES = "//changes"
@@ -176,7 +178,7 @@ class ActorState:
         fields_changed = self._needs_snapshot or fields != self._expected_fields
         if not fields_changed and not self._events and not (reminders and reminders.unsaved):
             snapshot = self._loaded.before_reply
-            return None if snapshot is None else self._collect_start_change(snapshot, fields)
+            return None if snapshot is None else self._collect_start_change(snapshot)
         if self._fields.events is not None:
             writes_snapshot = fields_changed
         else:
@@ -188,7 +190,7 @@ class ActorState:
             snapshot, self._expected_fields = self._build_snapshot(fields), fields
         elif self._events and self._loaded.with_first_event is not None:
             snapshot, self._loaded.with_first_event = self._loaded.with_first_event, None
-        change = self._append_events(snapshot, fields)
+        change = self._append_events(snapshot)
         if self._initial_snapshot is not None:
             change.state, self._initial_snapshot = self._initial_snapshot, None
             self._snapshot_bytes = len(change.state)
@@ -208,7 +210,7 @@ class ActorState:
         """The number and size of the events after the snapshot."""
         return self._event_count, self._event_bytes
 
-    def _collect_start_change(self, snapshot: Snapshot, fields: EncodedFields) -> Change:
+    def _collect_start_change(self, snapshot: Snapshot) -> Change:
         """Store what the start has added to a state that the actor has not changed."""
         if self._generated_fields:
             warn_once(
@@ -220,18 +222,18 @@ class ActorState:
                 "None, and set it with the first change, or in start",
             )
         if self._has_stored_events and not self._loaded.includes_events:
-            return self._append_events(snapshot, fields)
+            return self._append_events(snapshot)
         self._loaded = Loaded(with_first_event=self._loaded.with_first_event)
         return self._replace_state(snapshot)
 
-    def _append_events(self, snapshot: Snapshot | None, fields: EncodedFields) -> Change:
+    def _append_events(self, snapshot: Snapshot | None) -> Change:
         """A change that appends the recorded events, and replaces the fields below all events with ``snapshot``."""
         events, self._events = self._events, []
         if snapshot is None:
             return self.collect_reminder_change(events)
         self._loaded.before_reply = None
-        change = self.collect_reminder_change([_encode((FIELDS, msgspec.Raw(encode_snapshot(snapshot)))), *events])
-        return self._build_snapshot_change(fields) if self._must_drop_notes(snapshot, change.events) else change
+        room = self._max_change_bytes - sum(map(len, events)) - CHANGE_MARGIN_BYTES
+        return self.collect_reminder_change([_encode((FIELDS, msgspec.Raw(encode_snapshot(snapshot, room)))), *events])
 
     def collect_reminder_change(self, events: list[bytes]) -> Change:
         """A change that appends ``events`` and the changed reminders, and leaves the stored fields as they are."""
@@ -258,18 +260,6 @@ class ActorState:
         if self.reminders is not None:
             self.reminders.unsaved.clear()
             snapshot.reminders = _encode(self.reminders.records) if self.reminders.records else b""
-        state = encode_snapshot(snapshot)
-        if self._must_drop_notes(snapshot, [state]):
-            state = encode_snapshot(msgspec.structs.replace(snapshot, notes=None))
+        state = encode_snapshot(snapshot, self._max_change_bytes - CHANGE_MARGIN_BYTES)
         self._event_count, self._event_bytes, self._snapshot_bytes = 0, 0, len(state)
         return Change(self._key, state)
-
-    def _must_drop_notes(self, snapshot: Snapshot, change: list[bytes]) -> bool:
-        if snapshot.notes is None or sum(map(len, change)) <= self._max_change_bytes:
-            return False
-        warn_once(
-            "the store has no room for the earlier form of a state, so its new defaults are not hidden",
-            self._actor.__class__,
-            actor=self._key,
-        )
-        return True

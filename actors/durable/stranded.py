@@ -1,4 +1,4 @@
-"""Warns about names under which stored state, reminders or jobs would not be found after a restart."""
+"""Refuses or reports names under which stored state, reminders or jobs would not be found after a restart."""
 
 import os
 import re
@@ -6,7 +6,8 @@ import re
 from actors._core.cell import Cell
 from actors.durable.journal import Journal
 from actors.durable.store import Change
-from actors.log import log, warn_once
+from actors.errors import KeyRefused
+from actors.log import log
 from actors.supervision import Keyed
 
 LEFT_PREFIX = "//left/"
@@ -20,17 +21,19 @@ _RANDOM_PART = re.compile(
 )
 
 
-def warn_about_unstable_queue(cell: Cell) -> None:
-    """Warn if the next run of the program will probably store the jobs of ``cell`` under another key."""
-    if cell.system.state_keys:  # In a worker process, the parent's names decide.
+def refuse_unstable_queue(cell: Cell) -> None:
+    """Raise ``KeyRefused`` if the next run of the program will probably look for the jobs under another key."""
+    if cell.system.state_keys or cell.system._has_stable_name:  # In a worker process, the parent's names decide.
         return
     ancestor = cell
     while ancestor.parent is not None:
         # The application chooses its keys, and due work starts them.
         if not isinstance(ancestor.parent.spec.factory, Keyed) and looks_random(ancestor.name):
-            cause = f"the name {ancestor.name!r} looks random: use the same name in each run"
-            event = "stored state and work may not be found after a restart"
-            warn_once(event, (cell.kind, cause), actor=cell.path, cause=cause)
+            raise KeyRefused(
+                f"of {cell.system.name}",
+                f"jobs are stored under the name {ancestor.name!r}, which looks random; use the same name in each run, "
+                "or run the queue under a Keyed; if this name is the same in each run, write System(stable_name=True)",
+            )
         ancestor = ancestor.parent
 
 

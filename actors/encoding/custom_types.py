@@ -3,11 +3,13 @@
 import dataclasses
 import sys
 from collections.abc import Callable, Coroutine, Sequence
-from typing import Any, get_origin
+from typing import Annotated, Any, get_origin
 
 from actors.encoding.supplement import CLASS_KEY
 
 SCALAR_TYPES = frozenset((type(None), bool, int, float, str, bytes))
+Exact = Annotated[Any, "exact"]
+"""Where the application cannot write an annotation. The standard value types and registered types keep their class."""
 
 _encoders: dict[type, Callable[[Any], Any]] = {}
 _decoders: dict[type, Callable[[Any], Any]] = {}

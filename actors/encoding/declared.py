@@ -4,19 +4,22 @@ import dataclasses
 import types
 import zlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
-from datetime import date, datetime, time, timedelta
-from decimal import Decimal
+from datetime import datetime, time
 from enum import Enum
 from functools import cache
 from itertools import islice, permutations
-from typing import Annotated, Any, Literal, Union, get_args, get_origin, is_typeddict
-from uuid import UUID
+from typing import Annotated, Any, Literal, TypeAliasType, Union, get_args, get_origin
 
-from actors.encoding.annotations import read_type_hints
-from actors.encoding.custom_types import SCALAR_TYPES, Address, is_pydantic_model, is_record
+from actors.encoding.annotations import (
+    find_class,
+    list_union_members,
+    read_annotations,
+    read_fields,
+    read_written_types,
+    resolve,
+)
+from actors.encoding.custom_types import Address, is_pydantic_model, is_record, list_record_fields
 
-UNION_TYPES = (Union, types.UnionType)
-_CLOSED_TYPES = SCALAR_TYPES | {date, timedelta, Decimal, UUID}
 MAX_TRIED_RENAMINGS = 720
 """Enough for any new names of the six classes of one annotation."""
 
@@ -28,18 +31,9 @@ class DeclaredClasses:
         self._annotation = annotation
         self._by_name: dict[str, type] = {}
         self._undeclared: set[type] = set()
-        hints = list(iter_hints(annotation))
-        classes = [hint for hint in hints if isinstance(hint, type)]
-        self.has_class_union = any(is_class_union(hint) for hint in hints if not isinstance(hint, type))
-        """Whether ``unions`` may be needed."""
+        classes = [hint for hint in iter_hints(annotation) if isinstance(hint, type)]
         self.needs_supplement = any(cls in (datetime, time) or is_pydantic_model(cls) for cls in classes)
         """Whether msgspec alone may lose a part of a value that fits the annotation."""
-        self.has_open_type = not _is_closed(annotation, set())
-        """Whether a value may have a part of any type, as under ``Any`` or in a bare ``list``."""
-        is_message = type(annotation).__name__ == "MessageMeta"  # A message is decoded as its own class.
-        field_types = [hint for cls in classes for hint in _list_member_types(cls)]
-        self.has_subclassed_record = _omits_subclass(field_types if is_message else [annotation, *field_types])
-        """Whether a value may have an instance of a subclass where the annotation has only its base class."""
         defaults = [field for cls in classes if dataclasses.is_dataclass(cls) for field in _list_defaults(cls)]
         self.has_class_defaults = bool(defaults)
         """Whether a decoded dataclass may read a default from its class."""
@@ -69,35 +63,6 @@ class DeclaredClasses:
         """Include the subclasses that were defined meanwhile. Of two classes with one name, the annotated one wins."""
         hints = [*iter_hints(self._annotation, with_subclasses=True), *iter_hints(self._annotation)]
         self._by_name = {format_class_name(hint): hint for hint in hints if isinstance(hint, type)}
-
-
-def _omits_subclass(annotations: list[Any]) -> bool:
-    """Whether one of ``annotations`` names a record outside a union that has all the record's subclasses."""
-    pending, visited = list(annotations), set[int]()
-    for hint in pending:
-        if id(hint) in visited:
-            continue
-        visited.add(id(hint))
-        members = list_union_members(hint)
-        classes = {cls for member in members if isinstance(cls := get_origin(member) or member, type)}
-        if not all(classes.issuperset(iter_subclasses(cls)) for cls in classes if is_record(cls)):
-            return True
-        pending += [inner for member in members for inner in _list_inner_hints(member)]
-    return False
-
-
-def _is_closed(hint: Any, visited: set[type]) -> bool:
-    """Whether each part of a value of ``hint`` has a declared type. False where that is not obvious."""
-    origin, arguments = get_origin(hint), get_args(hint)
-    if origin is not None:
-        members = arguments[:1] if origin is Annotated else () if origin is Literal else arguments
-        return bool(arguments) and all(member is ... or _is_closed(member, visited) for member in members)
-    if not isinstance(hint, type):
-        return False
-    if hint in _CLOSED_TYPES or hint in visited or issubclass(hint, Enum):
-        return True
-    visited.add(hint)
-    return is_record(hint) and all(_is_closed(member, visited) for member in _list_member_types(hint))
 
 
 def _list_defaults(cls: Any) -> list[dataclasses.Field[Any]]:
@@ -134,12 +99,12 @@ def iter_subclasses(cls: type) -> Iterator[type]:
 @cache
 def compute_field_signatures(cls: type) -> dict[str, int]:
     """A checksum of the type of each field, which shows whether a writer and a reader agree on the type."""
-    return {name: zlib.crc32(_describe_type(hint).encode()) for name, hint in _read_field_types(cls).items()}
+    return {name: zlib.crc32(_describe_type(hint).encode()) for name, hint in _read_written_fields(cls).items()}
 
 
 def find_renamings(cls: type, field: str, signature: int, old_names: Collection[str]) -> dict[str, type] | None:
     """The classes that have replaced those with ``old_names``, if only that has changed the signature of a field."""
-    annotation = _read_field_types(cls).get(field)
+    annotation = _read_written_fields(cls).get(field)
     short_names = [name.rpartition(":")[2].rpartition(".")[2] for name in old_names]
     matches = [
         dict(zip(old_names, classes, strict=True))
@@ -151,8 +116,8 @@ def find_renamings(cls: type, field: str, signature: int, old_names: Collection[
 
 def is_empty_for_any_class(cls: type, field: str, empty: type) -> bool:
     """Whether a field names a class, and permits None or an ``empty`` collection, whatever that class is called."""
-    annotation = _read_field_types(cls).get(field)
-    members = [get_origin(member) or member for member in list_union_members(annotation)]
+    annotation = _read_written_fields(cls).get(field)
+    members = map(find_class, list_union_members(resolve(annotation, cls).hint))
     return empty in members and bool(_list_named_classes(annotation))
 
 
@@ -175,53 +140,68 @@ def _describe_type(annotation: Any, names: Mapping[type, str] = types.MappingPro
     if origin is Annotated:
         return _describe_type(arguments[0], names)
     parts = [_describe_type(argument, names) for argument in arguments]
-    return "|".join(sorted(parts)) if origin in UNION_TYPES else f"{_describe_type(origin)}[{','.join(parts)}]"
+    return "|".join(sorted(parts)) if origin is Union else f"{_describe_type(origin)}[{','.join(parts)}]"
 
 
-def list_union_members(hint: Any) -> list[Any]:
-    """The members of a union, including those of the aliases and unions in it."""
-    origin = get_origin(hint)
-    if origin in UNION_TYPES:
-        return [member for argument in get_args(hint) for member in list_union_members(argument)]
-    if origin is Annotated:
-        members = list_union_members(get_args(hint)[0])
-        return members if len(members) > 1 or is_union_member(members[0]) else [hint]
-    return list_union_members(hint.__value__) if origin is None and hasattr(hint, "__value__") else [hint]
+def is_typed_dict(cls: Any) -> bool:
+    """``typing.is_typeddict`` does not know the classes of ``typing_extensions``."""
+    return isinstance(cls, type) and issubclass(cls, dict) and hasattr(cls, "__required_keys__")
 
 
 def is_union_member(hint: Any) -> bool:
     """Whether ``hint`` is a model, or a record that is written as a map, which has room for the name of its class."""
-    cls = get_origin(hint) or hint
+    cls = find_class(hint)
     if not isinstance(cls, type) or issubclass(cls, tuple):
         return False
     is_array = getattr(getattr(cls, "__struct_config__", None), "array_like", False)
     return is_pydantic_model(cls) or (is_record(cls) and not is_array)
 
 
-def is_class_union(hint: Any) -> bool:
+def is_dict_union(hint: Any) -> bool:
+    """Whether ``hint`` is a union of several kinds of dicts, such as ``TypedDict`` classes."""
+    return sum(map(_is_dict, map(find_class, list_union_members(hint)))) > 1
+
+
+def _is_dict(cls: Any) -> bool:
+    return cls in (dict, Mapping) or is_typed_dict(cls)
+
+
+def _is_class_union(hint: Any) -> bool:
     """Whether ``hint`` is a union that msgspec refuses because it could not tell the classes of the members apart."""
-    if get_origin(hint) not in UNION_TYPES:
+    members = [find_class(member) for member in list_union_members(hint) if member is not type(None)]
+    if len(members) < 2 or Any in members:
         return False
-    members = [get_origin(member) or member for member in list_union_members(hint) if member is not type(None)]
-    if len(members) < 2 or Any in members or not any(map(is_union_member, members)):
-        return False
-    maps = [cls for cls in members if is_union_member(cls) or cls in (dict, Mapping) or is_typeddict(cls)]
+    maps = [cls for cls in members if is_union_member(cls) or _is_dict(cls)]
     are_tagged = all(getattr(getattr(cls, "__struct_config__", None), "tag", None) is not None for cls in maps)
     return any(map(is_pydantic_model, members)) or (len(maps) > 1 and not are_tagged)
 
 
+def needs_stand_ins(annotation: Any) -> bool:
+    """Whether msgspec would meet a type that only ``unions`` can decode. pydantic handles those inside its models."""
+    for hint in iter_hints(annotation, with_model_fields=False):
+        if not isinstance(hint, type):
+            if isinstance(hint, TypeAliasType) or _is_class_union(hint):
+                return True
+        elif _has_fields(hint) and not all(field.is_native for field in read_fields(hint).values()):
+            return True
+    return False
+
+
 def iter_hints(annotation: Any, *, with_subclasses: bool = False, with_model_fields: bool = True) -> Iterator[Any]:
-    """The classes and unions in ``annotation``, and in the annotations of the fields of these classes."""
-    pending, visited = [annotation], {}
+    """The classes, unions and recursive aliases in a resolved annotation, and in the fields of these classes."""
+    pending, visited, generics = [annotation], {}, list[Any]()
     for hint in pending:
         if id(hint) in visited:
             continue
         visited[id(hint)] = hint
         origin = get_origin(hint)
-        if origin in UNION_TYPES:
+        if origin is Union or isinstance(hint, TypeAliasType):
             yield hint
         elif origin not in (None, Annotated, Literal):
             pending.append(origin)
+            if _has_fields(origin) and hint not in generics:
+                generics.append(hint)
+                pending += read_field_types(hint).values()
         elif origin is None and isinstance(hint, type):
             yield hint
             if with_model_fields or not is_pydantic_model(hint):
@@ -232,41 +212,47 @@ def iter_hints(annotation: Any, *, with_subclasses: bool = False, with_model_fie
 
 
 def _list_inner_hints(hint: Any) -> Iterable[Any]:
-    """The types of the items of ``hint``, or those for which it stands."""
+    """The types of the items of ``hint``, or the one for which it stands. A ``Ref`` contains no messages."""
     origin, arguments = get_origin(hint), get_args(hint)
     if origin is Annotated:
         return arguments[:1]
     if origin is Literal:
         return map(type, arguments)
-    if origin is not None or isinstance(hint, type):
-        return arguments if _holds_arguments(origin) else ()
-    names = ("__bound__", "__supertype__", "__value__")  # of a type variable, a ``NewType`` and a type alias
-    return [*(getattr(hint, name, None) for name in names), *getattr(hint, "__constraints__", ())]
+    if isinstance(hint, TypeAliasType):
+        return [hint.__value__]
+    return () if isinstance(origin, type) and issubclass(origin, Address | type) else arguments
 
 
-def _holds_arguments(origin: Any) -> bool:
-    """Whether the values of a generic type contain values of its arguments. A ``Ref`` contains no messages."""
-    return not (isinstance(origin, type) and issubclass(origin, Address | type))
-
-
-def _list_member_types(cls: type) -> list[Any]:
-    hints = list(_read_field_types(cls).values())
+def _list_member_types(cls: Any) -> list[Any]:
     if is_pydantic_model(cls):
-        model: Any = cls
-        generic = model.__pydantic_generic_metadata__
-        hints += [generic["origin"], *generic["args"]]
-        if model.__private_attributes__ or model.model_config.get("extra") == "allow":
-            names = (*model.__private_attributes__, "__pydantic_extra__")
-            hints += [hint for name, hint in read_type_hints(cls).items() if name in names]
-    elif issubclass(cls, BaseException):
-        hints += [hint for base in cls.__mro__ for hint in read_type_hints(vars(base).get("__init__")).values()]
-    return hints
+        generic = cls.__pydantic_generic_metadata__
+        written = [*_read_written_fields(cls).values(), generic["origin"], *generic["args"]]
+        hints = [resolve(hint, cls).hint for hint in written]
+        if cls.__private_attributes__ or cls.model_config.get("extra") == "allow":
+            names = (*cls.__private_attributes__, "__pydantic_extra__")
+            hints += [field.hint for name, field in read_fields(cls).items() if name in names]
+        return hints
+    if issubclass(cls, BaseException):
+        methods = [method for base in cls.__mro__ if (method := vars(base).get("__init__"))]
+        hints = [resolve(hint, method).hint for method in methods for hint in read_annotations(method).values()]
+        return [*(field.hint for field in read_fields(cls).values()), *hints]
+    return list(read_field_types(cls).values()) if _has_fields(cls) else []
 
 
-def _read_field_types(cls: type) -> dict[str, Any]:
+def _has_fields(cls: Any) -> bool:
+    return isinstance(cls, type) and (is_record(cls) or is_typed_dict(cls))
+
+
+def read_field_types(hint: Any) -> dict[str, Any]:
+    """The resolved types of the fields of a record or ``TypedDict``, which may have type arguments."""
+    fields, names = read_fields(hint), list_record_fields(find_class(hint))
+    return {name: fields[name].hint if name in fields else Any for name in (fields if names is None else names)}
+
+
+def _read_written_fields(cls: type) -> dict[str, Any]:
     if is_pydantic_model(cls):
         return {name: field.annotation for name, field in cls.model_fields.items()}  # type: ignore[attr-defined]
+    hints = read_written_types(cls)
     if dataclasses.is_dataclass(cls):
-        hints = read_type_hints(cls)
         return {field.name: hints.get(field.name, field.type) for field in dataclasses.fields(cls)}
-    return read_type_hints(cls) if is_record(cls) or issubclass(cls, dict | BaseException) else {}
+    return hints

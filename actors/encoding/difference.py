@@ -1,29 +1,24 @@
-"""Finds where a decoded value differs from the original, and warns the sender."""
+"""Finds where a decoded value differs from the original."""
 
 import reprlib
-from collections.abc import Callable, Iterable
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime, time
-from itertools import islice
+from itertools import chain, compress, repeat
 from numbers import Number
+from operator import attrgetter, eq
 from typing import Any, NamedTuple
 
 from actors.encoding.custom_types import SCALAR_TYPES, Address, is_pydantic_model, is_record, list_record_fields
 from actors.encoding.declared import describe_redefinition
-from actors.log import warn_once
 
-MAX_COMPARED_TYPES = 1000
-"""How many members of a value ``find_type_change`` looks at, outermost first."""
+SAME_VALUE = "leave out what cannot be sent, and let no __post_init__ or validator change a value that it has produced"
 
 
 class Difference(NamedTuple):
     path: str
     """For example ``.lines[].price``; empty for the value itself."""
     cause: str
-
-
-def warn_about_change(field: str, cause: str) -> None:
-    """Log the first change of ``field`` in this process."""
-    warn_once("a value does not arrive unchanged", field, field=field, cause=cause)
 
 
 def are_equal(value: Any, decoded: Any) -> bool:
@@ -36,20 +31,19 @@ def are_equal(value: Any, decoded: Any) -> bool:
 class Comparison:
     """Compares values with their copies. NaN equals NaN, and objects without ``__eq__`` are compared by content.
 
-    With ``for_warning``, time zones count too, and the result quotes no values, because they may be secret.
+    With ``for_message``, a tuple equals a list, and the result quotes no values, because they may be secret.
     """
 
-    def __init__(self, encode: Callable[[Any], bytes], for_warning: bool) -> None:
+    def __init__(self, encode: Callable[[Any], bytes], for_message: bool) -> None:
         self._encode = encode
-        self._for_warning = for_warning
+        self._for_message = for_message
 
     def find_difference(self, value: Any, decoded: Any) -> Difference | None:
         """Describe the first difference."""
         if type(value) in SCALAR_TYPES and type(decoded) is type(value) and value == decoded:
             return None
-        are_times = isinstance(value, datetime | time) and type(decoded) is type(value)
-        if are_times and self._for_warning and _describe_zone(value) != _describe_zone(decoded):
-            return Difference("", f"the time zone {value.tzinfo} would be read back as {decoded.tzinfo}")
+        if self._for_message and type(value) is tuple and type(decoded) is list:
+            value = list(value)
         if _is_aware_datetime(value) and _is_aware_datetime(decoded):
             # A local time that a change of the clocks repeats or skips equals no time of another zone (PEP 495).
             value, decoded = value.astimezone(UTC), decoded.astimezone(UTC)
@@ -66,7 +60,7 @@ class Comparison:
         return None
 
     def _compare_leaves(self, value: Any, decoded: Any) -> str | None:
-        if isinstance(value, Address) and isinstance(decoded, Address) and self._for_warning:
+        if isinstance(value, Address) and isinstance(decoded, Address) and self._for_message:
             return None
         if type(value) is not type(decoded):
             if are_equal(value, decoded) and _list_field_names(type(value)) is None:
@@ -77,8 +71,8 @@ class Comparison:
         has_no_equality = not any("__eq__" in vars(cls) for cls in type(value).__mro__[:-1])
         if (has_no_equality or not are_equal(value, value)) and self._have_same_encoding(value, decoded):
             return None
-        if self._for_warning:
-            return f"a value of type {type(value).__qualname__} would be read back as another value"
+        if self._for_message:
+            return f"a value of type {type(value).__qualname__} would be read back as another value: {SAME_VALUE}"
         return f"{reprlib.repr(value)} would be read back as {reprlib.repr(decoded)}"
 
     def _have_same_encoding(self, value: Any, decoded: Any) -> bool:
@@ -88,43 +82,91 @@ class Comparison:
             return False
 
 
-def find_lost_subclass(value: Any, decoded: Any) -> Difference | None:
-    """Describe a dataclass or struct in ``value`` whose copy in ``decoded`` has only its base class."""
-    pairs = [("", value, decoded)]
-    for path, original, copy in pairs:
-        cls = type(copy)
-        if type(original) is not cls and isinstance(original, cls) and is_record(cls):
-            remedy = "name the subclass in the annotation, as in a union of tagged structs or of dataclasses"
-            return Difference(path, f"{_describe_type_change(original, copy)}: {remedy}")
-        if isinstance(original, set | frozenset) and isinstance(copy, set | frozenset):
-            items, copies = ({type(item): item for item in group} for group in (original, copy))
-            pairs += [(f"{path}[]", items[lost], other) for lost in items.keys() - copies for other in copies.values()]
-        members = _pair_members(original, copy) or ()
-        pairs += [(path + step, item, other) for step, item, other in members if type(item) not in SCALAR_TYPES]
+def find_type_change(values: list[Any], copies: list[Any], path: str = "") -> Difference | None:
+    """Describe a part of ``values`` whose copy has another class or time zone, even if the two are equal.
+
+    The parts in one place, such as one field of all items of a list, are compared together, without a loop in Python.
+    """
+    classes, copied_classes = list(map(type, values)), list(map(type, copies))
+    if len(values) != len(copies) or (classes == copied_classes and SCALAR_TYPES.issuperset(classes)):
+        return None
+    pairs = list(zip(classes, copied_classes, strict=True))
+    kinds = dict.fromkeys(pairs)
+    for cls, copy_cls in kinds:
+        if cls is copy_cls and cls in SCALAR_TYPES:
+            continue
+        group, copied = values, copies
+        if len(kinds) > 1:
+            mask = list(map(eq, pairs, repeat((cls, copy_cls))))
+            group, copied = list(compress(values, mask)), list(compress(copies, mask))
+        if cls is not copy_cls and not _is_interchangeable(cls, copy_cls):
+            return Difference(path, _describe_type_change(group[0], copied[0]))
+        if cls in (datetime, time) and (cause := _describe_zone_change(group, copied)):
+            return Difference(path, cause)
+        for step, members, copied_members in _iter_columns(cls, group, copied):
+            if change := find_type_change(members, copied_members, path + step):
+                return change
     return None
 
 
-def find_type_change(value: Any, decoded: Any) -> Difference | None:
-    """Describe a part of two equal values whose class differs, such as a ``defaultdict`` that became a ``dict``."""
-    pairs = [("", value, decoded)]
-    for path, original, copy in pairs:
-        if type(original) is not type(copy) and not _is_interchangeable(original, copy):
-            return Difference(path, _describe_type_change(original, copy))
-        if type(original) not in (int, float, str, bytes) and len(pairs) < MAX_COMPARED_TYPES:
-            members = islice(_pair_members(original, copy) or (), MAX_COMPARED_TYPES - len(pairs))
-            pairs.extend((path + step, member, decoded_member) for step, member, decoded_member in members)
-    return None
+def _iter_columns(cls: type, values: list[Any], copies: list[Any]) -> Iterator[tuple[str, list[Any], list[Any]]]:
+    """The members of ``values``, which are instances of ``cls``, and those of their copies, place by place."""
+    join = chain.from_iterable
+    if issubclass(cls, dict):
+        keys, copied_keys = list(join(values)), list(join(copies))
+        if keys != copied_keys:  # A ``TypedDict`` may be decoded in another order.
+            copies = list(map(_order_entries_like, values, copies, strict=True))
+            copied_keys = list(join(copies))
+        yield "[]", keys, copied_keys
+        yield "[]", list(join(map(dict.values, values))), list(join(map(dict.values, copies)))
+    elif issubclass(cls, list | tuple | deque):
+        yield "[]", list(join(values)), list(join(copies))
+    elif issubclass(cls, set | frozenset):
+        items, copied = list(join(values)), list(join(copies))
+        yield "[]", items, copied if items == copied else list(join(map(_order_like, values, copies, strict=True)))
+    else:
+        for name in _list_field_names(cls) or ():
+            members = list(map(getattr, values, repeat(name), repeat(None)))
+            yield f".{name}", members, list(map(getattr, copies, repeat(name), repeat(None)))
 
 
-def _is_interchangeable(value: Any, decoded: Any) -> bool:
+def _order_entries_like(mapping: Any, copy: Any) -> Any:
+    return {key: copy[key] for key in mapping} if mapping.keys() == copy.keys() else copy
+
+
+def _order_like(items: Any, copies: Any) -> Iterator[Any]:
+    """The items of the set ``copies``, each in the place of the equal one of ``items``."""
+    by_value, unmatched = dict(zip(copies, copies, strict=True)), list(copies - items)
+    return (by_value[item] if item in by_value else unmatched.pop() if unmatched else item for item in items)
+
+
+def _is_interchangeable(cls: type, copy_cls: type) -> bool:
     """Whether a change of the class is expected, as that of the 0 in ``price: float = 0``."""
-    is_widened = type(value) is int and isinstance(decoded, Number)
-    return is_widened or isinstance(value, Address) or _is_parametrization(type(decoded), type(value))
+    is_widened = (cls is int and issubclass(copy_cls, Number)) or (cls, copy_cls) == (tuple, list)
+    are_refs = issubclass(cls, Address) and issubclass(copy_cls, Address)
+    return is_widened or are_refs or _is_parametrization(copy_cls, cls)
 
 
 def _describe_type_change(value: Any, decoded: Any) -> str:
-    cause = describe_redefinition(type(value), [type(decoded)])
-    return f"a value of type {type(value).__qualname__} would be read back as {type(decoded).__qualname__}{cause}"
+    cls, name = type(decoded), type(decoded).__qualname__
+    if isinstance(value, cls) and is_record(cls):
+        remedy = "name the subclass in the annotation, as in a union of tagged structs or of dataclasses"
+    elif isinstance(value, cls):
+        remedy = f"use a plain {name}"
+    else:
+        remedy = "name its type in the annotation, or convert it to plain data"
+    cause = describe_redefinition(type(value), [cls]) or f": {remedy}"
+    return f"a value of type {type(value).__qualname__} would be read back as {name}{cause}"
+
+
+def _describe_zone_change(values: list[Any], copies: list[Any]) -> str | None:
+    get_zone = attrgetter("tzinfo")
+    if list(map(get_zone, values)) != list(map(get_zone, copies)):
+        for value, copy in zip(values, copies, strict=True):
+            if _describe_zone(value) != _describe_zone(copy):
+                remedy = "convert it to UTC, or use a ZoneInfo or a fixed offset in a field that is annotated as a time"
+                return f"the time zone {value.tzinfo} would be read back as {copy.tzinfo}: {remedy}"
+    return None
 
 
 def _is_aware_datetime(value: Any) -> bool:

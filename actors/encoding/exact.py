@@ -9,6 +9,7 @@ import re
 import sys
 from collections import Counter, OrderedDict, deque
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from enum import Enum
@@ -16,7 +17,7 @@ from fractions import Fraction
 from pathlib import Path, PurePosixPath, PureWindowsPath
 from typing import Any, NamedTuple
 from uuid import UUID
-from zoneinfo import ZoneInfo
+from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 import msgspec
 
@@ -33,6 +34,10 @@ from actors.encoding.declared import (
 
 class Inexact(ValueError):
     """A value has no exact form, or an exact form does not fit the classes of this process."""
+
+
+class UnknownZone(msgspec.ValidationError):
+    """A time has a zone that this machine lacks. The plain form is no substitute, because it has another zone."""
 
 
 class Form(NamedTuple):
@@ -107,7 +112,7 @@ class ModelData(NamedTuple):
     extra: dict[str, Any]
     private: dict[str, Any]
     complete: bool
-    """False if a part has no exact form. The plain form is then validated to get that part."""
+    """False if a part has no exact form, or a migration has edited it. Validating the plain form gives that part."""
     plain: Any
     """The plain form of an incomplete model inside another model."""
 
@@ -242,9 +247,11 @@ class ExactReader:
             if tag in FORMS:
                 return FORMS[tag].join(*[self.read(part) if type(part) is list else part for part in data[1:]])
             return self._read_model(ModelData(*data), plain) if tag == "model" else self._read_instance(*data)
-        except Inexact:
+        except Inexact, UnknownZone:
             raise
-        except Exception as error:  # The data may come from another version of a class, or of the time zones.
+        except ZoneInfoNotFoundError as error:
+            raise UnknownZone(f"{error.args[0]}: install the package tzdata") from error
+        except Exception as error:  # The data may come from another version of a class.
             raise Inexact(f"{type(error).__name__}: {error}") from error
 
     def _read_instance(self, tag: str, name: str, data: Any, attributes: Any = None) -> Any:
@@ -273,6 +280,9 @@ class ExactReader:
         private = {name: self.read(item) for name, item in data.private.items() if name in cls.__private_attributes__}
         model = _create_or_validate_model(cls, data, values, set(private), plain if data.plain is None else data.plain)
         vars(model).update(values)
+        for name, (signature, *form) in () if data.complete else data.fields.items():
+            if name not in values and form and compute_field_signatures(cls).get(name) == signature:
+                vars(model)[name] = self._restore_unedited(vars(model)[name], form[0])
         if model.__pydantic_extra__ is not None:
             extra = {name: self.read(item) for name, item in data.extra.items() if name not in vars(model)}
             model.__pydantic_extra__.update(extra)
@@ -282,6 +292,25 @@ class ExactReader:
         model.model_fields_set.difference_update(values)
         model.model_fields_set.update(known_names.intersection(data.fields_set))
         return model
+
+    def _restore_unedited(self, value: Any, form: Any) -> Any:
+        """Give a validated ``value`` the parts that a migration has left alone. ``relocation`` writes these forms."""
+        match form:
+            case ["edited", dict(parts), dict(signatures)] if list_record_fields(value.__class__) is not None:
+                for name, part in parts.items():
+                    if name in signatures and compute_field_signatures(value.__class__).get(name) == signatures[name]:
+                        restored = self._restore_unedited(getattr(value, name), part)
+                        object.__setattr__(value, name, restored)
+            case ["edited", dict(parts), limit] if isinstance(value, list | dict | deque):
+                for key, part in parts.items():
+                    if key in (value if isinstance(value, dict) else range(len(value))):
+                        value[key] = self._restore_unedited(value[key], part)
+                if isinstance(value, deque) and isinstance(limit, int) and len(value) <= limit:
+                    return deque(value, limit)
+            case _:
+                with suppress(Inexact):
+                    return self.read(form)
+        return value
 
     def _read_fields(self, cls: type, data: ModelData, plain: Any) -> dict[str, Any]:
         """The values of the fields that have the same type here."""
@@ -356,9 +385,11 @@ def _create_or_validate_model(cls: Any, data: ModelData, values: dict[str, Any],
     try:
         model = models.load_model(cls, {**excluded, **plain} if is_map else plain)
     except ValueError:
-        if lacks_values:
+        if not lacks_values:
+            return models.create_model(cls, values, private)
+        if data.complete or not is_map:
             raise
-        return models.create_model(cls, values, private)
+        model = models.load_stored_model(cls, {**excluded, **plain}, custom_types.decode_stored_value)
     if migrates:
         values.clear()
     return model

@@ -13,7 +13,7 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
 from operator import or_
 from pathlib import PurePath
 from types import UnionType
-from typing import Any, Union, get_args, get_origin, get_type_hints
+from typing import Any, Union, get_args, get_origin
 
 import msgspec
 from pydantic import (
@@ -32,6 +32,7 @@ from pydantic import (
     WrapValidator,
 )
 
+from actors.encoding.annotations import read_fields
 from actors.encoding.supplement import CLASS_KEY, UNSET_KEY
 
 VALIDATOR_ERRORS = ("value_error", "assertion_error", "datetime_future", "date_future")
@@ -91,7 +92,8 @@ def load_stored_model(cls: type[BaseModel], data: Any, decode_custom: Callable[[
 
 def load_private_attribute(cls: type[BaseModel], name: str, data: Any, decode_custom: Callable[[Any, Any], Any]) -> Any:
     """Convert ``data`` to the annotated type of a private attribute. Raises ``msgspec.ValidationError``."""
-    return _load_field(get_type_hints(cls).get(name, Any), data, decode_custom)
+    field = read_fields(cls).get(name)
+    return _load_field(Any if field is None else field.hint, data, decode_custom)
 
 
 def _load_field(annotation: Any, data: Any, decode_custom: Callable[[Any, Any], Any]) -> Any:

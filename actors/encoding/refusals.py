@@ -6,17 +6,18 @@ from inspect import ismemberdescriptor
 from typing import Any
 
 from actors.encoding.declared import DeclaredClasses, format_class_name, iter_subclasses
-from actors.encoding.difference import warn_about_change
-from actors.encoding.exact import ExactReader, ExactWriter, Inexact
+from actors.encoding.difference import are_equal, find_type_change
+from actors.encoding.exact import ExactReader, ExactWriter, Inexact, UnknownZone
 from actors.encoding.typed import Formats
-from actors.errors import Refused
+from actors.errors import Refused, Unpackable
+from actors.log import warn_once
 
 _find_declared_classes = lru_cache(maxsize=1024)(DeclaredClasses)
 _PLAIN_NAMES = ("code", "message", "detail")
 
 
 def encode_refusal(formats: Formats, refusal: Refused) -> tuple[bytes, bytes]:
-    """The plain form and the supplement. Warns about an attribute that does not arrive as it is."""
+    """The plain form and the supplement. An attribute that would change is left out, or fails the refusal."""
     cls = type(refusal)
     # A subclass that is a dataclass does not call the constructor of ``Refused``.
     code, message = getattr(refusal, "code", cls.__name__), getattr(refusal, "message", "")
@@ -24,13 +25,15 @@ def encode_refusal(formats: Formats, refusal: Refused) -> tuple[bytes, bytes]:
     if cls is Refused and vars(refusal).keys() == {*_PLAIN_NAMES} and _is_plain([code, message, detail]):
         with suppress(OverflowError, ValueError):
             return formats.encode((code, message, detail)), b""
-    attributes, inexact = _write_attributes(formats, refusal)
+    attributes, causes = _write_attributes(formats, refusal)
+    if (substitute := _report_missing_attributes(cls, causes)) is not None:
+        return encode_refusal(formats, substitute)
     known = _map_known_classes()
     names = [name for base in cls.__mro__ if known.get(name := format_class_name(base)) is base]
     if known.get(format_class_name(cls)) is not cls:
-        warn_about_change(cls.__qualname__, "a newer class has the same name, so the error arrives as its base class")
+        warn_once("a refusal arrives as its base class, because a newer class has its name", cls, type=cls.__qualname__)
     plain = formats.encode([_make_encodable(formats, value) for value in (code, message, detail)])
-    return plain, formats.encode((names, attributes, inexact))
+    return plain, formats.encode((names, attributes, {}))  # Earlier releases put inexact values into the map.
 
 
 def decode_refusal(formats: Formats, plain: bytes, supplement: bytes) -> Refused:
@@ -41,14 +44,15 @@ def decode_refusal(formats: Formats, plain: bytes, supplement: bytes) -> Refused
     names, attributes, inexact = formats.decode_untyped(supplement)
     known = _map_known_classes()
     cls = next((known[name] for name in names if name in known), Refused)
-    reader, values = ExactReader(_find_declared_classes(cls)), dict(inexact)
+    reader, values, causes = ExactReader(_find_declared_classes(cls)), dict(inexact), {}
     for name, data in dict(attributes).items():
         try:
             values[name] = reader.read(data)
-        except Inexact as error:
-            if format_class_name(cls) == names[0]:
-                warn_about_change(f"{cls.__qualname__}.{name}", str(error).partition("\n")[0])
-                values[name] = getattr(fallback, name, None)
+        except (Inexact, UnknownZone) as error:
+            if name != "args" and format_class_name(cls) == names[0]:
+                causes[name] = str(error).partition("\n")[0]
+    if (substitute := _report_missing_attributes(cls, causes)) is not None:
+        return substitute
     if format_class_name(cls) != names[0]:
         values.pop("args", None)
     # A subclass may define ``__new__`` with its own arguments, or also derive from a built-in error.
@@ -61,26 +65,44 @@ def decode_refusal(formats: Formats, plain: bytes, supplement: bytes) -> Refused
     return refusal
 
 
-def _write_attributes(formats: Formats, refusal: Refused) -> tuple[dict[str, Any], dict[str, Any]]:
-    """The exact forms of the attributes, and substitutes for the attributes that have no exact form."""
+def _report_missing_attributes(cls: type, causes: dict[str, str]) -> Refused | None:
+    """Reading a missing attribute raises. If it would give a default instead, returns the error to raise at once."""
+    for name, cause in causes.items():
+        if name in _PLAIN_NAMES or (hasattr(cls, name) and not ismemberdescriptor(getattr(cls, name))):
+            remedy = "annotate the attribute in a subclass of Refused, or convert it to plain data"
+            return Refused("unpackable", str(Unpackable(cls.__qualname__, name, f"{cause}: {remedy}")))
+        field = f"{cls.__qualname__}.{name}"
+        warn_once("a refusal arrives without an attribute", field, field=field, cause=cause)
+    return None
+
+
+def _write_attributes(formats: Formats, refusal: Refused) -> tuple[dict[str, Any], dict[str, str]]:
+    """The exact forms of the attributes, and for each attribute that has none, the cause."""
     cls: type = type(refusal)
     slots = [name for base in cls.__mro__ for name, member in vars(base).items() if ismemberdescriptor(member)]
     names = [*vars(refusal), *(name for name in slots if not name.startswith("__") and hasattr(refusal, name)), "args"]
-    attributes, inexact = {}, {}
+    attributes, causes = {}, {}
     for name in names:
         writer, value = ExactWriter(_find_declared_classes(cls)), getattr(refusal, name)
         try:
             exact = writer.write(value)
             formats.encode(exact)
         except Exception as error:
-            if name != "args":  # The arguments repeat the attributes.
-                inexact[name] = _make_encodable(formats, value)
-                warn_about_change(f"{cls.__qualname__}.{name}", str(error))
+            causes[name] = str(error)
         else:
-            attributes[name] = exact
-            if not writer.complete and name != "args":
-                warn_about_change(f"{cls.__qualname__}.{name}", "a model has a value that only its validation restores")
-    return attributes, inexact
+            if writer.complete or _is_restored(cls, exact, value):
+                attributes[name] = exact
+            else:
+                causes[name] = "a part of the value cannot be sent"
+    causes.pop("args", None)  # The arguments repeat the attributes.
+    return attributes, causes
+
+
+def _is_restored(cls: type, exact: Any, value: Any) -> bool:
+    with suppress(Inexact):
+        copy = ExactReader(_find_declared_classes(cls)).read(exact)
+        return are_equal(value, copy) and find_type_change([value], [copy]) is None
+    return False
 
 
 def _make_encodable(formats: Formats, value: Any) -> Any:

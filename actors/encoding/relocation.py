@@ -1,4 +1,4 @@
-"""Keeps the exact forms of models and times when a migration moves their plain data to other positions."""
+"""Keeps the exact forms of models and times when a migration moves their plain data, or edits other fields."""
 
 import zlib
 from collections.abc import Iterator
@@ -29,12 +29,15 @@ class Relocation:
     """The exact forms of ``sources``, which has the decoded plain form and the supplement of each value by its name.
 
     A part of a result gets the exact form of the same object, or else of a part with the same content.
+    ``originals`` has the source of each edited dict of the result, by the ID of that dict.
     """
 
-    def __init__(self, formats: Formats, sources: dict[str, tuple[Any, bytes]]) -> None:
+    def __init__(self, formats: Formats, sources: dict[str, tuple[Any, bytes]], originals: dict[int, Any]) -> None:
         self._formats = formats
+        self._originals = originals
         parts = (part for source in sources.values() for part in iter_exact_parts(formats, *source, []))
         exact_forms = {id(data): (data, exact) for data, exact in parts}
+        self._models = {key: exact for key, (_, exact) in exact_forms.items() if exact[0] == "model"}
         self._shapes = {_measure(data) for data, _ in exact_forms.values()}
         self._by_id: dict[int, Origin] = {}
         self._by_content: dict[bytes, dict[Path, Origin]] = {}
@@ -53,7 +56,7 @@ class Relocation:
                 continue
             if (exact := self._find_exact_form(path, data, typed)) is not None:
                 corrections.append((position, zlib.crc32(self._formats.encode(data)), exact))
-                covered = position
+                covered = position if exact[0] != "model" or ModelData(*exact).complete else None
         return self._formats.encode(corrections) if corrections else b""
 
     def _find_exact_form(self, path: Path, data: Any, typed: TypedCodec | None) -> Any:
@@ -63,11 +66,46 @@ class Relocation:
                 return ExactWriter(DeclaredClasses(type(data))).write(data)
         origin = self._find_origin(path, data) if _measure(data) in self._shapes else None
         if origin is None or origin.exact is None:
-            return None
+            original = self._originals.get(id(data))
+            if id(original) not in self._models:
+                return None
+            origin = Origin(path, original, self._keep_unedited_fields(self._models[id(original)], original, data))
         is_retagged = isinstance(data, dict) and data.get(CLASS_KEY) != origin.data.get(CLASS_KEY)
         return (
             None if is_retagged and CLASS_KEY in data and _has_other_class(data, origin.exact, typed) else origin.exact
         )
+
+    def _keep_unedited_fields(self, exact: Any, old: Any, new: dict[Any, Any]) -> ModelData:
+        """The incomplete exact form of an edited model."""
+        model = ModelData(*exact)
+        if model.fields.keys() == {"root"} and "root" not in old:
+            old, new = {"root": old}, {"root": new}
+        forms = {name: field[1] if field[1:] else old.get(name) for name, field in model.fields.items()}
+        fields = {name: [model.fields[name][0], form] for name, form in self._subtract_all(forms, old, new).items()}
+        extra = {name: form for name, form in self._subtract_all(model.extra, old, new).items() if not _is_edited(form)}
+        fields_set = [name for name in model.fields_set if name in fields or name in extra]
+        return ModelData("model", model.name, fields, fields_set, extra, {}, False, None)
+
+    def _subtract_all(self, forms: dict[Any, Any], old: dict[Any, Any], new: dict[Any, Any]) -> dict[Any, Any]:
+        parts = {key: self._subtract(forms[key], old[key], new[key]) for key in forms if key in old and key in new}
+        return {key: form for key, form in parts.items() if form != ["edited"]}
+
+    def _subtract(self, form: Any, old: Any, new: Any) -> Any:
+        """``form`` without the parts in which ``new`` differs from ``old``. A model in it has its own correction."""
+        if self._formats.encode(old) == self._formats.encode(new):
+            return form
+        match form, old, new:
+            case (["record", _, signatures, attributes] | ["edited", attributes, dict(signatures)]), dict(), dict():
+                return ["edited", self._subtract_all(attributes, old, new), signatures]
+            case ["dict" | "OrderedDict" | "Counter", *parts], dict(), dict() if len(parts) == 2 * len(old):
+                return ["edited", self._subtract_all(dict(zip(old, parts[1::2], strict=True)), old, new), None]
+            case (["list", *items] | ["deque", ["list", *items], _]), list(), list():
+                by_index = (dict(enumerate(parts)) for parts in (items, old, new))
+                return ["edited", self._subtract_all(*by_index), form[2] if form[0] == "deque" else None]
+            case ["edited", forms, limit], dict() | list(), _ if type(new) is type(old):  # by an earlier migration
+                by_key = (parts if isinstance(parts, dict) else dict(enumerate(parts)) for parts in (old, new))
+                return ["edited", self._subtract_all(forms, *by_key), limit]
+        return ["edited"]
 
     def _find_origin(self, path: Path, data: Any) -> Origin | None:
         twins = self._by_content.get(self._encode_content(data), {})
@@ -98,6 +136,10 @@ def iter_exact_parts(formats: Formats, tree: Any, supplement: bytes, valid: list
             yield from _iter_nested_parts(data, exact)
 
 
+def _is_edited(form: Any) -> bool:
+    return isinstance(form, list) and form[0] == "edited"
+
+
 def _has_other_class(data: dict[str, Any], exact: Any, typed: TypedCodec | None) -> bool:
     """Whether a migration has turned a model into another member of its union, while its own class still exists."""
     name = ModelData(*exact).name
@@ -115,7 +157,7 @@ def _iter_nested_parts(data: Any, exact: Any) -> Iterator[tuple[Any, Any]]:
             members = [(data[name], field[1]) for name, field in fields.items() if name in data and field[1:]]
         case ["record", _, _, attributes], dict():
             members = [(data[name], item) for name, item in attributes.items() if name in data]
-        case ["list" | "tuple", *items], list() if len(items) == len(data):
+        case (["list" | "tuple", *items] | ["deque", ["list", *items], _]), list() if len(items) == len(data):
             members = zip(data, items, strict=True)
         case ["dict" | "OrderedDict", *parts], dict() if len(parts) == 2 * len(data):
             members = zip(data.values(), parts[1::2], strict=True)

@@ -5,6 +5,8 @@ The plain form is what msgspec writes. Earlier releases read only that form, so 
 - in a struct or dataclass, under an additional first key;
 - in a pydantic model, as an additional name in its list of unset fields;
 - otherwise both parts are *wrapped* in an extension type.
+
+A value that is annotated as ``Exact`` is wrapped in its place, with a supplement that needs no annotation.
 """
 
 import struct
@@ -18,6 +20,8 @@ UNSET_KEY = "//unset"
 KEY = "//exact"
 CLASS_KEY = "//class"
 """The key under which a member of a union names its class."""
+STANDALONE = b"\xc0"
+"""Begins the supplement of an ``Exact`` value. The exact form follows."""
 
 _EXT_32 = b"\xc9"
 _FIXED_MAP, _MAP_16 = 0x80, 0xDE
@@ -42,7 +46,8 @@ def unwrap(body: bytes) -> tuple[bytes, bytes]:
     """The plain form and the supplement, which is empty if ``body`` is not wrapped."""
     if body[:1] != _EXT_32 or body[5:6] != bytes([WRAPPED]):
         return body, b""
-    return split_extension(body[6:])
+    plain, supplement = split_extension(body[6:])
+    return (body, b"") if supplement[:1] == STANDALONE else (plain, supplement)
 
 
 def split_extension(data: bytes) -> tuple[bytes, bytes]:

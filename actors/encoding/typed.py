@@ -1,4 +1,4 @@
-"""The codec for the values of one annotation: adds and applies supplements, and warns about what is still lost.
+"""The codec for the values of one annotation: adds and applies supplements, and refuses what would still change.
 
 A supplement is a list of *corrections*. Each has the position of a time or a model in the plain form, a checksum of the
 data at that position, and the exact form. If an earlier release or a migration changes the data, the checksum no longer
@@ -12,35 +12,36 @@ from contextlib import suppress
 from copy import copy
 from datetime import UTC, datetime, time
 from functools import cached_property, lru_cache
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, get_args
 
 import msgspec
 
 from actors.encoding import supplement as placement
+from actors.encoding.annotations import find_class
 from actors.encoding.custom_types import (
     SCALAR_TYPES,
+    Exact,
     NamedModel,
     decode_custom_value,
     decode_stored_value,
     find_registered_base,
     is_pydantic_model,
 )
-from actors.encoding.declared import DeclaredClasses
-from actors.encoding.difference import Comparison, find_lost_subclass, warn_about_change
-from actors.encoding.exact import ExactReader, ExactWriter, Inexact, ModelData
+from actors.encoding.declared import DeclaredClasses, needs_stand_ins, read_field_types
+from actors.encoding.difference import Comparison, are_equal, find_type_change
+from actors.encoding.doubts import JSON_TYPES, Test, build_test, holders, is_plain
+from actors.encoding.exact import ExactReader, ExactWriter, Inexact, ModelData, UnknownZone
 from actors.errors import Unpackable
 from actors.log import warn_once
 
 if TYPE_CHECKING:
     from actors.encoding.unions import UnionCodec
 
-CHECKED_BYTES = 64 << 10
-"""The first values of each type, up to this total size in a process, are decoded again to look for changes."""
-MIN_CHECKED_BYTES = 512
-"""A smaller value counts as this size, so that at most 128 values of a type are checked."""
-
 Position = tuple[int, ...]
 """The indexes that lead to a part of the plain form. The keys and values of a map are numbered alternately."""
+
+
+_STANDARD_CLASSES = DeclaredClasses(Any)
 
 
 class Formats(NamedTuple):
@@ -56,13 +57,23 @@ class TypeFacts:
 
     def __init__(self, annotation: Any) -> None:
         self.declared = DeclaredClasses(annotation)
-        self.unchecked_bytes = CHECKED_BYTES
-        self.has_unions = False
+        self.has_unions = needs_stand_ins(annotation)
         self._annotation = annotation
-        if self.declared.has_class_union:
-            from actors.encoding.unions import contains_class_union  # rarely needed
+        self.is_struct = isinstance(annotation, type) and issubclass(annotation, msgspec.Struct)
+        fields = read_field_types(annotation) if self.is_struct else {}
+        self.exact_fields = {name: hint for name, hint in fields.items() if Exact in (hint, *get_args(hint))}
+        self.has_exact = bool(self.exact_fields) or Exact in (annotation, *get_args(annotation))
+        self._tests: dict[bool, Test | None] = {}
+        holders.add(self)
 
-            self.has_unions = contains_class_union(annotation)
+    def get_test(self, *, is_message: bool) -> Test | None:
+        tests = self._tests
+        if is_message not in tests:
+            tests[is_message] = build_test(self._annotation, is_message=is_message and self.is_struct)
+        return tests[is_message]
+
+    def forget_tests(self) -> None:
+        self._tests = {}
 
     @cached_property
     def unions(self) -> UnionCodec:
@@ -77,14 +88,12 @@ def _find_facts(annotation: Any, subject: str) -> TypeFacts:
 
 
 class TypedCodec:
-    """Encodes and decodes values of ``annotation``. ``subject`` is their name in warnings."""
+    """Encodes and decodes values of a resolved ``annotation``. ``subject`` is their name in errors."""
 
     def __init__(self, formats: Formats, annotation: Any, subject: str) -> None:
         self._formats = formats
         self._annotation = annotation
         self.subject = subject
-        self.stored_count = 0
-        """How many values were stored. ``durable.read_back`` compares the types of a sample."""
         self._decode_plain: Callable[[bytes], Any] | None = None
         try:
             self._facts = _find_facts(annotation, subject)
@@ -105,37 +114,75 @@ class TypedCodec:
 
     # Encoding
 
-    def encode_parts(self, value: Any) -> tuple[bytes, bytes]:
-        """The plain form and the supplement, which is empty if the plain form loses nothing."""
+    def encode_parts(self, value: Any) -> tuple[bytes, bytes, bool]:
+        """The plain form, the supplement, and whether that has all that the plain form loses of times and models."""
         named = self._facts.unions.add_class_names(value) if self._facts.has_unions else value
         plain = self._formats.encode(named)
         if not self.declared.needs_supplement or self._has_only_plain_times(value):
-            return plain, b""
+            return plain, b"", True
         writer = ExactWriter(self.declared)
         try:
             corrections = self._list_corrections(writer, named, plain)
-            supplement = self._formats.encode(corrections) if corrections else b""
-        except Exception:  # For example, a model is the key of a dictionary. The value is accepted all the same.
-            supplement, writer.complete = b"", False
-        if not writer.complete:
-            self.check(value, plain, supplement)
-        return plain, supplement
+            return plain, self._formats.encode(corrections) if corrections else b"", writer.complete
+        except Exception:  # For example, a model is the key of a dictionary.
+            return plain, b"", False
 
     def encode_wrapped(self, value: Any) -> bytes:
-        """Encode a reply or a durable field."""
-        plain, supplement = self.encode_parts(value)
+        """Encode a durable field, which ``durable.read_back`` checks."""
+        plain, supplement, _ = self.encode_parts(value)
         return placement.wrap(plain, supplement) if supplement else plain
 
     def encode_embedded(self, value: Any) -> bytes:
-        """Encode a message or an event, which earlier releases must be able to decode as a whole."""
-        plain, supplement = self.encode_parts(value)
-        if not supplement:
-            return plain
-        cls: type = type(value)
-        if (add_supplement := _choose_placement(cls)) is not None:
-            return add_supplement(plain, supplement)
-        self.check(value, plain, b"")
-        return plain
+        """Encode an event, which earlier releases must be able to decode as a whole."""
+        plain, supplement, _ = self.encode_parts(value)
+        add_supplement = _choose_placement(value.__class__)
+        return add_supplement(plain, supplement) if supplement and add_supplement else plain
+
+    def build_encoder(self, *, is_message: bool) -> Callable[[Any], bytes]:
+        """The encoder of messages, or of replies and items. It raises ``Unpackable`` if a value would be changed."""
+        test, has_exact = self._facts.get_test(is_message=is_message), self._facts.has_exact
+        encode, join = self._formats.encode, _choose_placement(self._annotation) if is_message else placement.wrap
+
+        def encode_tested(value: Any) -> bytes:
+            body = encode(value)
+            if test is not None and not test(value):
+                self.check(value, body, b"")
+            return body
+
+        def encode_whole(value: Any) -> bytes:
+            packed = self._pack_exact_parts(value) if has_exact else value
+            plain, supplement, is_complete = self.encode_parts(packed)
+            if supplement and join is None:
+                supplement, is_complete = b"", False
+            if not is_complete or (test is not None and not test(packed)):
+                self.check(value, plain, supplement)
+            return join(plain, supplement) if supplement and join else plain
+
+        return encode_whole if self.needs_supplement or has_exact else encode if test is None else encode_tested
+
+    def _pack_exact_parts(self, value: Any) -> Any:
+        if type(value) is not self._annotation:
+            return value if self._facts.is_struct else self._pack(self._annotation, value, "")
+        fields = {name: self._pack(hint, getattr(value, name), name) for name, hint in self._facts.exact_fields.items()}
+        return msgspec.structs.replace(value, **fields)
+
+    def _pack(self, hint: Any, value: Any, field: str) -> Any:
+        """Wrap an ``Exact`` value, or each such item of a collection, unless it is plain data."""
+        if hint != Exact and find_class(hint) is dict:
+            return {key: self._pack(Exact, item, field) for key, item in value.items()}
+        if hint != Exact:
+            return tuple(self._pack(Exact, item, field) for item in value)
+        plain = b""  # Earlier releases refuse a value without a plain form.
+        with suppress(TypeError, OverflowError):
+            plain = self._formats.encode(value)
+        if plain and is_plain(value, JSON_TYPES):
+            return value
+        try:
+            form = self._formats.encode(ExactWriter(_STANDARD_CLASSES).write(value))
+        except Inexact as error:
+            remedy = "use the standard value types, or pass the class to register_type"
+            raise Unpackable(self.subject, field, f"{error}: {remedy}") from None
+        return msgspec.Raw(placement.wrap(plain, placement.STANDALONE + form))
 
     def _has_only_plain_times(self, value: Any) -> bool:
         """A shortcut for the usual case: a time is the value or a field of the message, and is in UTC or naive."""
@@ -151,12 +198,10 @@ class TypedCodec:
 
     @cached_property
     def _supplemented_fields(self) -> list[str] | None:
-        cls = self._annotation
-        with suppress(NameError):
-            if isinstance(cls, type) and issubclass(cls, msgspec.Struct):
-                fields = msgspec.structs.fields(cls)
-                return [field.name for field in fields if DeclaredClasses(field.type).needs_supplement]
-        return None
+        if not self._facts.is_struct:
+            return None
+        fields = read_field_types(self._annotation)
+        return [name for name, hint in fields.items() if DeclaredClasses(hint).needs_supplement]
 
     def _list_corrections(self, writer: ExactWriter, value: Any, plain: bytes) -> list[Any]:
         tree = msgspec.to_builtins(value, builtin_types=_KEPT_TYPES, enc_hook=_Custom)
@@ -175,33 +220,20 @@ class TypedCodec:
                 corrections.append((position, zlib.crc32(self._formats.encode(data)), exact))
         return corrections
 
-    # Looking for changes
-
-    @property
-    def is_checked(self) -> bool:
-        """Whether ``check_sample`` still looks at values."""
-        return self._facts.unchecked_bytes > 0 or self.declared.has_subclassed_record
-
-    def check_sample(self, value: Any, body: bytes) -> None:
-        """Check one of the first values, or any value that may hold a subclass of a field's class."""
-        is_sample = self._facts.unchecked_bytes > 0 and len(body) <= CHECKED_BYTES
-        self._facts.unchecked_bytes -= max(MIN_CHECKED_BYTES, len(body))
-        if is_sample or self.declared.has_subclassed_record:
-            self.check(value, *placement.split_any(body), only_subclasses=not is_sample)
-
-    def check(self, value: Any, plain: bytes, supplement: bytes, *, only_subclasses: bool = False) -> None:
-        """Warn if ``value`` would be decoded as another value. Raises ``Unpackable`` if a subclass would be lost."""
+    def check(self, value: Any, plain: bytes, supplement: bytes) -> None:
+        """Raise ``Unpackable`` unless ``value`` is decoded as an equal value of the same types."""
         try:
             decoded = self.decode_parts(plain, supplement)
-            comparison = Comparison(self._formats.encode, for_warning=True)
-            difference = None if only_subclasses else comparison.find_difference(value, decoded)
-            lost = find_lost_subclass(value, decoded) if only_subclasses or difference else None
-        except Exception:  # The receiver reports a value that it cannot decode.
-            return
-        if lost is not None:
-            raise Unpackable(self.subject, lost.path.removeprefix("."), lost.cause)
-        if difference is not None:
-            warn_about_change(self.subject + difference.path, difference.cause)
+        except Exception as error:
+            if value is None:  # The asker learns that the handler has no case for the message.
+                return
+            cause = str(error).partition("\n")[0]  # Further lines of a pydantic error quote the value.
+            raise Unpackable(self.subject, "", f"no receiver can decode it: {cause}") from error
+        change = find_type_change([value], [decoded])
+        if change is None and not are_equal(value, decoded):
+            change = Comparison(self._formats.encode, for_message=True).find_difference(value, decoded)
+        if change is not None:
+            raise Unpackable(self.subject, change.path.removeprefix("."), change.cause)
 
     # Decoding
 
@@ -230,6 +262,8 @@ class TypedCodec:
                         return value
                 # The annotation has no model in the place of an unknown one.
                 return self._convert(self._apply_corrections(plain, supplement, None), decode_custom_value)
+            except UnknownZone:
+                raise
             except Exception:
                 pass  # The plain decoder names the cause.
         return self.get_plain_decoder()(plain)
@@ -239,7 +273,7 @@ class TypedCodec:
         try:
             return self.decode_parts(plain, supplement)
         except msgspec.ValidationError as error:
-            if not self.needs_supplement:
+            if not self.needs_supplement or isinstance(error, UnknownZone):
                 raise
             try:
                 value = self._convert(self._formats.decode_untyped(plain), decode_stored_value)
@@ -257,10 +291,13 @@ class TypedCodec:
         """``unknown`` gets the exact and the plain form of each model with an unknown class, which is only marked."""
         tree = self._formats.decode_untyped(plain)
         corrections = {tuple(position): rest for position, *rest in self._formats.decode_untyped(supplement)}
-        reader, replacements = ExactReader(self.declared), {}
-        for position, data in find_parts(tree, corrections).items():
+        reader, replacements = ExactReader(self.declared), dict[Position, Any]()
+        parts = find_parts(tree, corrections).items()
+        for position, data in reversed(parts):  # A model that a migration has edited precedes its own parts.
             checksum, exact = corrections[position]
             if zlib.crc32(self._formats.encode(data)) == checksum:
+                if replacements and exact[0] == "model":
+                    data = _move_inner_parts(replacements, position, data)
                 try:
                     replacements[position] = reader.read(exact, data)
                 except Inexact as error:
@@ -268,8 +305,27 @@ class TypedCodec:
                         replacements[position] = {**(data if type(data) is dict else {}), placement.KEY: len(unknown)}
                         unknown.append((exact, data))
                     else:
-                        warn_about_change(self.subject, str(error).partition("\n")[0])
+                        _warn_about_other_class(self.subject, str(error).partition("\n")[0])
+                        replacements[position] = data
         return _replace_parts(tree, replacements) if replacements else tree
+
+
+def _move_inner_parts(replacements: dict[Position, Any], position: Position, data: Any) -> Any:
+    """Apply the last ``replacements``, which are inside ``position``, to the ``data`` at that position."""
+    inner = {}
+    while replacements and next(reversed(replacements))[: len(position)] == position:
+        inner_position, value = replacements.popitem()
+        inner[inner_position[len(position) :]] = value
+    return _replace_parts(data, inner) if inner else data
+
+
+def _warn_about_other_class(subject: str, cause: str) -> None:
+    warn_once("a model is validated as the class in its annotation", subject, field=subject, cause=cause)
+
+
+def read_standalone(formats: Formats, supplement: bytes) -> Any:
+    """Decode an ``Exact`` value. Raises ``ValueError``."""
+    return ExactReader(_STANDARD_CLASSES).read(formats.decode_untyped(supplement[1:]))
 
 
 class _RenamedModels:
@@ -291,7 +347,7 @@ class _RenamedModels:
             if find_registered_base(annotation) is None and written.fields.keys() <= fields.keys():
                 with suppress(Inexact):
                     return ExactReader(self._declared).read_renamed(annotation, exact, data)
-            warn_about_change(self._subject, f"the class {written.name} is not known here")
+            _warn_about_other_class(self._subject, f"the class {written.name} is not known here")
             data = copy(data)
         return decode_custom_value(annotation, data)
 

@@ -1,18 +1,18 @@
-"""Unions that msgspec refuses, such as those of several pydantic models or dataclasses.
+"""Types that msgspec refuses: unions of several models, dataclasses or ``TypedDict`` classes, and recursive aliases.
 
-Each member of such a union is written with the name of its class under ``CLASS_KEY``, which a reader of a single class
-ignores. For decoding, msgspec gets the annotation with a *stand-in* class for each union, and for each record that
-contains a union. msgspec passes the data at a stand-in to a hook, which converts that data.
+A model or record in such a union is written with the name of its class under ``CLASS_KEY``, which a reader of a single
+class ignores. For decoding, msgspec gets the annotation with a *stand-in* class for each such type, and for each record
+that contains one. msgspec passes the data at a stand-in to a hook, which converts that data.
 """
 
 import dataclasses
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Annotated, Any, TypeVar, Union, get_args, get_origin, is_typeddict
+from typing import Annotated, Any, NotRequired, TypeAliasType, TypedDict, Union, get_args, get_origin
 
 import msgspec
 
-from actors.encoding.annotations import read_type_hints
+from actors.encoding.annotations import find_class, list_union_members, read_annotations, strip_metadata
 from actors.encoding.custom_types import (
     SCALAR_TYPES,
     NamedModel,
@@ -21,14 +21,7 @@ from actors.encoding.custom_types import (
     is_record,
     list_record_fields,
 )
-from actors.encoding.declared import (
-    UNION_TYPES,
-    format_class_name,
-    is_class_union,
-    is_union_member,
-    iter_hints,
-    list_union_members,
-)
+from actors.encoding.declared import format_class_name, is_typed_dict, is_union_member, needs_stand_ins, read_field_types
 from actors.encoding.supplement import CLASS_KEY, UNSET_KEY
 
 Hook = Callable[[Any, Any], Any]
@@ -44,13 +37,8 @@ class StandIn(type):
         return True
 
 
-def contains_class_union(annotation: Any) -> bool:
-    """Whether msgspec would meet such a union. pydantic handles those inside its models."""
-    return any(map(is_class_union, iter_hints(annotation, with_model_fields=False)))
-
-
 class UnionCodec:
-    """Converts the values of an annotation that contains such unions. Raises ``TypeError`` for an unsupported type."""
+    """Converts the values of an annotation that contains such types. Raises ``TypeError`` for an unsupported type."""
 
     def __init__(self, annotation: Any) -> None:
         self._stand_ins: list[tuple[Any, StandIn]] = []  # by annotation, which need not be hashable
@@ -65,7 +53,7 @@ class UnionCodec:
     def add_class_names(self, value: Any) -> Any:
         """A value that msgspec encodes as it would encode ``value``, but with the names of the members' classes."""
         cls = type(value)
-        if cls in SCALAR_TYPES:
+        if cls in SCALAR_TYPES or not self._names:
             return value
         if isinstance(value, dict):
             return {key: self.add_class_names(item) for key, item in value.items()}
@@ -85,23 +73,25 @@ class UnionCodec:
         """Convert untyped ``data`` to the annotation. Raises ``msgspec.ValidationError``."""
         return _convert_data(self._annotation, data, hook)
 
-    def _rewrite_annotation(self, hint: Any) -> Any:
-        rewritten = self._insert_stand_ins(hint)
+    def _rewrite_annotation(self, hint: Any, *, is_rewritten: bool = False) -> Any:
+        rewritten = hint if is_rewritten else self._insert_stand_ins(hint)
         msgspec.msgpack.Decoder(rewritten)  # Raises ``TypeError`` now, not at the first value.
         return rewritten
 
     def _insert_stand_ins(self, hint: Any) -> Any:
-        if not contains_class_union(hint):
+        if not needs_stand_ins(hint):
             return hint
         origin, arguments = get_origin(hint), get_args(hint)
         if origin is Annotated:
             return Annotated[(self._insert_stand_ins(arguments[0]), *arguments[1:])]
-        if origin in UNION_TYPES:  # Also ``Record | str``, because msgspec allows no stand-in beside another type.
+        if origin is Union:  # Also ``Record | str``, because msgspec allows no stand-in beside another type.
             return self._create_stand_in(hint, self._build_union_converter)
-        if hasattr(hint, "__value__") or hasattr(hint, "__supertype__") or isinstance(hint, TypeVar):
+        if isinstance(hint, TypeAliasType):
             return self._create_stand_in(hint, self._build_alias_converter)
         cls = origin or hint
-        if isinstance(cls, type) and (is_record(cls) or is_typeddict(cls)):
+        if is_typed_dict(cls):
+            return self._create_stand_in(hint, self._build_dict_converter)
+        if isinstance(cls, type) and is_record(cls):
             return self._create_stand_in(hint, self._build_record_converter)
         rewritten = tuple(map(self._insert_stand_ins, arguments))
         return origin[rewritten if len(rewritten) > 1 else rewritten[0]]
@@ -116,45 +106,42 @@ class UnionCodec:
         return stand_in
 
     def _build_alias_converter(self, alias: Any) -> Callable[[Any, Hook], Any]:
-        if isinstance(alias, TypeVar):
-            hint = alias.__bound__ or Union[alias.__constraints__]  # noqa: UP007
-        else:
-            hint = getattr(alias, "__supertype__", None) or alias.__value__
-        return partial(_convert_data, self._rewrite_annotation(_substitute_parameters(hint, alias)))
+        return partial(_convert_data, self._rewrite_annotation(alias.__value__))
 
     def _build_union_converter(self, union: Any) -> Callable[[Any, Hook], Any]:
         members = list_union_members(union)
-        classes = [(get_origin(member) or member, member) for member in members if is_union_member(member)]
-        self._names |= {cls: cls.__name__ for cls, _ in classes}
-        others = [self._rewrite_annotation(member) for member in members if not is_union_member(member)]
+        named = [strip_metadata(member) for member in members if is_union_member(member)]
+        self._names |= {cls: cls.__name__ for cls in map(find_class, named)}
+        dicts = [member for member in members if is_typed_dict(find_class(member))]
+        rest = [member for member in members if not is_union_member(member) and member not in dicts]
+        others = list(map(self._rewrite_annotation, rest))
         if len(plain := [other for other in others if not isinstance(other, StandIn)]) > 1:
-            joined = self._rewrite_annotation(Union[tuple(plain)])  # noqa: UP007
+            joined = self._rewrite_annotation(Union[tuple(plain)], is_rewritten=True)  # noqa: UP007
             others = [joined, *(other for other in others if isinstance(other, StandIn))]
-        return partial(_convert_union, [(cls, self._rewrite_annotation(member)) for cls, member in classes], others)
+        classes = [(find_class(member), self._rewrite_annotation(member)) for member in named]
+        keys = [(read_field_types(strip_metadata(member)).keys(), self._rewrite_annotation(member)) for member in dicts]
+        return partial(_convert_union, classes, keys, others)
+
+    def _build_dict_converter(self, hint: Any) -> Callable[[Any, Hook], Any]:
+        cls = find_class(hint)
+        written = read_annotations(cls)  # ``__optional_keys__`` lacks the keys whose annotations are strings.
+        optional = {*cls.__optional_keys__, *(name for name in written if "NotRequired[" in str(written[name]))}
+        types = {name: self._rewrite_annotation(field) for name, field in read_field_types(hint).items()}
+        define: Any = TypedDict
+        fields = {name: NotRequired[field] if name in optional else field for name, field in types.items()}
+        return partial(_convert_data, define(cls.__name__, fields))
 
     def _build_record_converter(self, hint: Any) -> Callable[[Any, Hook], Any]:
-        cls = get_origin(hint) or hint
+        cls = find_class(hint)
         self._records.add(cls)
-        hints = read_type_hints(cls, include_extras=not is_typeddict(cls))
-        fields = [
-            (name, self._rewrite_annotation(_substitute_parameters(hints.get(name, Any), hint)), msgspec.UNSET)
-            for name in list_record_fields(cls) or hints
-        ]
+        types = read_field_types(hint)
+        fields = [(name, self._rewrite_annotation(field), msgspec.UNSET) for name, field in types.items()]
         options: dict[str, Any] = {"array_like": issubclass(cls, tuple)}
         if issubclass(cls, msgspec.Struct):
             names = ("array_like", "tag", "tag_field", "forbid_unknown_fields")
             options = {name: getattr(cls.__struct_config__, name) for name in names}
             options["rename"] = dict(zip(cls.__struct_fields__, cls.__struct_encode_fields__, strict=True))
         return partial(_convert_record, cls, msgspec.defstruct(cls.__name__, fields, **options))
-
-
-def _substitute_parameters(hint: Any, generic: Any) -> Any:
-    """Replace the type variables in ``hint`` with the arguments of ``generic``, such as ``Page[int]``."""
-    arguments = dict(zip(getattr(get_origin(generic), "__parameters__", ()), get_args(generic), strict=False))
-    if isinstance(hint, TypeVar):
-        return arguments.get(hint, hint)
-    parameters = getattr(hint, "__parameters__", ()) if arguments and get_origin(hint) else ()
-    return hint[tuple(arguments.get(parameter, parameter) for parameter in parameters)] if parameters else hint
 
 
 def _split_record(record: Any) -> Any:
@@ -179,8 +166,6 @@ def _convert_data(annotation: Any, data: Any, hook: Hook) -> Any:
 def _convert_record(cls: Any, struct: type[msgspec.Struct], data: Any, hook: Hook) -> Any:
     fields = msgspec.structs.asdict(_convert_data(struct, data, hook))
     values = {name: value for name, value in fields.items() if value is not msgspec.UNSET}
-    if missing := sorted(name for name in getattr(cls, "__required_keys__", ()) if name not in values):
-        raise ValueError(f"{cls.__name__} lacks the field {missing[0]}")
     declared = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else getattr(cls, "__attrs_attrs__", ())
     later = {field.name: values.pop(field.name) for field in declared if not field.init and field.name in values}
     aliases = {field.name: getattr(field, "alias", field.name) for field in declared}
@@ -190,8 +175,10 @@ def _convert_record(cls: Any, struct: type[msgspec.Struct], data: Any, hook: Hoo
     return record
 
 
-def _convert_union(classes: list[tuple[Any, Any]], others: list[Any], data: Any, hook: Hook) -> Any:
-    """``classes`` has the class and the annotation of each member that is written with its name."""
+def _convert_union(
+    classes: list[tuple[Any, Any]], dicts: list[tuple[Any, Any]], others: list[Any], data: Any, hook: Hook
+) -> Any:
+    """``classes`` has the members that are written with their names, by class; ``dicts`` each ``TypedDict``, by keys."""
     if is_pydantic_model(type(data)) and any(isinstance(data, cls) for cls, _ in classes):
         return data  # A supplement has restored the model.
     if isinstance(data, dict) and CLASS_KEY in data:
@@ -201,9 +188,13 @@ def _convert_union(classes: list[tuple[Any, Any]], others: list[Any], data: Any,
         if not candidates:
             expected = " or ".join(cls.__name__ for cls, _ in classes)
             raise ValueError(f"expected a value of the class {expected}, found one of {name}")
-    else:  # The data was written for another annotation, or by a migration.
+    else:  # A record without its name was written for another annotation, or by a migration.
+        keys = data.keys() if isinstance(data, dict) else set[Any]()
+        ranked = sorted(dicts, key=lambda entry: len(keys - entry[0]))
         candidates = [
+            *(member for known, member in ranked if keys <= known),
             *others,
+            *(member for known, member in ranked if not keys <= known),
             *(member for cls, member in sorted(classes, key=lambda entry: _rank_fit(entry[0], data))),
         ]
     errors = []

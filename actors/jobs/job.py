@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import msgspec
 
+from actors.encoding.custom_types import Exact
 from actors.encoding.report import Report
 from actors.encoding.supplement import split_record, unwrap
 from actors.errors import AskTimeout, Refused
@@ -70,7 +71,7 @@ class JobStatus(Report, frozen=True):
     state: JobState
     attempts: int
     """The number of attempts that have begun."""
-    progress: Any = None
+    progress: Exact = None
     """What the worker last passed to ``context.progress`` in this attempt."""
     error: str = ""
     """Why the last attempt failed, and whether that attempt has left a thread running."""

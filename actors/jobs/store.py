@@ -11,7 +11,7 @@ from actors.durable.stranded import (
     belongs_to_one_system,
     record_left_jobs,
     warn_about_left_jobs,
-    warn_about_unstable_queue,
+    refuse_unstable_queue,
 )
 from actors.durable.wakeups import Wakeup, WakeupMark
 from actors.errors import StoreFailed
@@ -35,12 +35,13 @@ class JobStore:
         self._last_write: JournalEntry | None = None
         self._rate_key = RATE_PREFIX + state_key(cell)
         self._belongs_to_one_system = belongs_to_one_system(cell)
-        warn_about_unstable_queue(cell)
 
     async def load(self) -> list[JobRecord]:
         """All stored jobs in the order of their submission. Raises ``StoreFailed``."""
         decode = self._cell.system.codec.decode_as
         records = [decode(JobRecord, state) for _, state in await self._journal.scan(self._prefix)]
+        if not records:
+            refuse_unstable_queue(self._cell)
         for record in records:
             self._unfinished.set(record.id, None if record.state.ended else record.due)
         self._move_mark()

@@ -23,6 +23,7 @@ from actors._core.drain import count_handled_if_idle, has_work, has_work_or_time
 from actors._core.restart_manager import RestartManager
 from actors.actor import Actor
 from actors.codec import Frame, frame_size
+from actors.encoding.custom_types import Exact
 from actors.errors import ActorError, AskTimeout, MailboxFull, NameTaken, Refused, StartFailed
 from actors.exit import CRASHED, KILLED, MISSING, NORMAL, SHUTDOWN, Exit
 from actors.jobs.timing import JobLedger
@@ -58,13 +59,13 @@ class Place(Ask[Ref[Any]], wire_name="actors.remoting.placement.Place"):
 
     owner: Ref[Any]
     factory: str
-    args: list[Any]
+    args: list[Exact]
     restart: Restart
     stop_seconds: float
     later: int
     state: str
     """The key of its stored state; empty if the owner has no name of its own, or its system no store."""
-    kwargs: dict[str, Any] = msgspec.field(default_factory=dict)
+    kwargs: dict[str, Exact] = msgspec.field(default_factory=dict)
     job_seconds: float | None = None
     """For the worker of a pool, the time limit of its jobs."""
     pool: str = ""

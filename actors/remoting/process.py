@@ -14,6 +14,7 @@ import msgspec
 
 from actors._core.lifecycle import wait_until_done
 from actors.actor import Actor
+from actors.encoding.custom_types import Exact
 from actors.errors import ActorError
 from actors.exit import Exit
 from actors.jobs.timing import RECHECK_SECONDS, Admission
@@ -310,7 +311,8 @@ class NodeProcess(Actor):
         descriptor, log_descriptor, probe_descriptor, job_descriptor, marker_descriptor = descriptors
         system = self.context.system
         loop = self._loop or ("uvloop" if type(system.loop).__module__.startswith("uvloop") else "asyncio")
-        args = system.codec.encode_value(list(self._args))
+        typed = system.codec.get_typed_codec(list[Exact], "the arguments of setup")
+        args = typed.build_encoder(is_message=False)(list(self._args))
         store = "" if self._serve is None else self.context.path
         settings = WorkerSettings(
             self._name,

@@ -107,15 +107,13 @@ class Producer:
 
     async def _send_items(self, iterator: AsyncIterator[Any]) -> None:
         codec, clock, sink = self._system.codec, self._system.clock, self._sink
-        typed = get_item_codec(codec, self._message_type)
+        encode = get_item_codec(codec, self._message_type).build_encoder(is_message=False)
         turn_end = clock.monotonic() + TURN_SECONDS
         async for item in iterator:
             try:
-                body = typed.encode_wrapped(item)
+                body = encode(item)
             except Exception as error:
                 raise codec.build_unpackable_error(item, error) from error
-            if typed.is_checked:
-                typed.check_sample(item, body)
             while not sink.done() and sink.is_congested():
                 await clock.sleep(CONGESTION_SECONDS)
             if sink.done():  # The iterator may have ignored its cancellation.

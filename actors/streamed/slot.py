@@ -9,9 +9,10 @@ import msgpack
 
 from actors._core.asks import Reply
 from actors.codec import Codec, Frame
+from actors.encoding.annotations import find_type_argument
 from actors.encoding.typed import TypedCodec
 from actors.errors import UNHANDLED, Refused
-from actors.message import STREAM_MARK, Streamed, find_type_argument, type_name
+from actors.message import STREAM_MARK, Streamed, type_name
 
 WINDOW_ITEMS = 64
 WINDOW_BYTES = 1 << 20

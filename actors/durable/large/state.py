@@ -69,7 +69,7 @@ class LargeState(ActorState):
             mapping._removed = []
         if not (is_replaced or fields or changed or (self.reminders and self.reminders.unsaved)):
             snapshot = self._loaded.before_reply
-            return None if snapshot is None else self._collect_start_change(snapshot, self._field_codec.encode())
+            return None if snapshot is None else self._collect_start_change(snapshot)
         if (
             is_replaced
             or self._needs_snapshot

@@ -91,7 +91,7 @@ class Conversion:
             raise ValueError(f"expected migration {number} to return the fields as a dict, found {found}")
         written, complete = hidden.split(result if isinstance(result, dict) else dict(result))
         sources = {name: (data, unwrap(self.fields[name])[1]) for name, data in hidden.source.items()}
-        relocation = Relocation(self._codec.formats, sources)
+        relocation = Relocation(self._codec.formats, sources, hidden.originals)
         self.fields, self.written = {}, {str(name): self._codec.encode_value(data) for name, data in written.items()}
         for key, data in complete.items():
             name, plain = str(key), self._codec.encode_value(data)
@@ -110,7 +110,7 @@ class Conversion:
             raise ValueError(f"expected migration {number} to return a list of (name, data), found {results!r}")
         for name, result in results:
             written, complete = hidden.split(result)
-            relocation = Relocation(self._codec.formats, {"": (hidden.source, supplement)})
+            relocation = Relocation(self._codec.formats, {"": (hidden.source, supplement)}, hidden.originals)
             written_plain, plain = map(self._codec.encode_value, (written, complete))
             body = wrap(plain, relocation.build_supplement("", complete, None))
             yield Event(name, body, b"" if written_plain == plain else written_plain)

@@ -23,6 +23,8 @@ class HiddenDefaults:
         self._given = self.source if are_shown else self._written
         self._names: set[Any] = set()  # the keys of the defaults that the migration does not get, at any depth
         self._origins: dict[int, tuple[Any, Any, Any]] = {}  # each container of the input with its versions, by ID
+        self.originals: dict[int, Any] = {}
+        """The part of ``source`` from which each edited dict of a complete result is made, by the ID of that dict."""
 
     def build_input(self) -> Any:
         """The data for the migration, which may change that data."""
@@ -60,7 +62,9 @@ class HiddenDefaults:
         if isinstance(value, dict):
             restored = {key: self._restore(item, written.get(key), complete.get(key)) for key, item in value.items()}
             hidden = [key for key in complete if key in self._names and key not in written and key not in value]
-            return restored | {key: complete[key] for key in hidden}
+            restored |= {key: complete[key] for key in hidden}
+            self.originals[id(restored)] = complete
+            return restored
         # A copy of an item is found by its content, or else by its position in a list of the same length.
         pairs = list(zip(written, complete, strict=False))
         by_position = pairs if len(pairs) == len(value) else [(None, None)] * len(value)
