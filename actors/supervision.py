@@ -190,7 +190,13 @@ class Keyed(msgspec.Struct, Generic[M], frozen=True):
     creates another. Messages that arrive while the actor stops wait for the new actor.
     """
 
-    actor: Callable[[str], Receives[M]] | Callable[[int], Receives[M]] | Callable[[UUID], Receives[M]] | ChildSpec[M] | Callable[[], NeedsNoKey]
+    actor: (
+        Callable[[str], Receives[M]]
+        | Callable[[int], Receives[M]]
+        | Callable[[UUID], Receives[M]]
+        | ChildSpec[M]
+        | Callable[[], NeedsNoKey]
+    )
     idle_seconds: float | None = 300.0
     """The time after which an idle actor is stopped; None keeps the actors."""
     intensity: Intensity = Intensity()

@@ -112,8 +112,12 @@ class KeyedRestartManager(RestartManager):
         value = self._parse_key(key)
         if type(value) is self._key_type and str(value) == key:
             return True
-        remedy = "annotate the key as str" if type(value) is str else f"write {str(value)!r}, or annotate the key as str"
-        cause = f"the key {key[:MAX_LOGGED_PATH]!r} is not the usual text of its type {self._key_type.__name__}: {remedy}"
+        remedy = (
+            "annotate the key as str" if type(value) is str else f"write {str(value)!r}, or annotate the key as str"
+        )
+        cause = (
+            f"the key {key[:MAX_LOGGED_PATH]!r} is not the usual text of its type {self._key_type.__name__}: {remedy}"
+        )
         try:
             if await cell.system._has_stored_key(self._cell, cell.name):
                 return not self._should_skip_restart(cell)

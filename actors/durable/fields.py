@@ -43,7 +43,9 @@ def find_durable_fields(cls: type, root: type) -> DurableFields | None:
     events = _find_event_types(cls)
     steps = find_steps(cls, has_events=events is not None)
     large = [name for name, type_ in field_types.items() if hasattr(find_class(type_), "_is_large_dict")]
-    field_types |= {name: GenericAlias(dict, get_args(strip_metadata(field_types[name])) or (Any, Any)) for name in large}
+    field_types |= {
+        name: GenericAlias(dict, get_args(strip_metadata(field_types[name])) or (Any, Any)) for name in large
+    }
     return DurableFields(field_types, events, steps, steps[-1].number if steps else 0, large)
 
 

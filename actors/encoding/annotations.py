@@ -116,18 +116,54 @@ def read_first_parameter(function: Any, bindings: Bindings | None = None, *, ski
 
 
 def read_signature(function: Callable[..., Any]) -> inspect.Signature:
-    try:
+    """Raises ``ValueError`` if the function has none."""
+    with suppress(TypeError, AttributeError):  # as in ``read_annotations``
         return inspect.signature(function, annotation_format=Format.FORWARDREF)
-    except Exception:  # As in ``read_annotations``.
-        return inspect.signature(function, annotation_format=Format.STRING)
+    return inspect.signature(_copy_with_read_annotations(function))
+
+
+def _copy_with_read_annotations(function: Any) -> Any:
+    if isinstance(function, partial):
+        return partial(_copy_with_read_annotations(function.func), *function.args, **function.keywords)
+    if isinstance(function, type | types.MethodType):
+        method = function.__init__ if isinstance(function, type) else function.__func__  # type: ignore[misc]
+        return types.MethodType(_copy_with_read_annotations(method), function)
+    if not isinstance(function := inspect.unwrap(function), types.FunctionType):
+        raise ValueError(f"{function!r} has no signature")
+    copy = _replace_code(function, function.__code__)
+    copy.__annotations__ = read_annotations(function)
+    return copy
 
 
 def read_annotations(owner: Any) -> dict[str, Any]:
     """The annotations of a class without its bases, or of a function, as they are written."""
-    try:
+    with suppress(Exception):
         return annotationlib.get_annotations(owner, format=Format.FORWARDREF)
-    except Exception:  # Python evaluates all annotations together, and one such as ``"Logger" | None`` raises.
-        return annotationlib.get_annotations(owner, format=Format.STRING)
+    # Python evaluates all annotations together, and one such as ``"Logger" | None`` raises in each of its formats.
+    code = owner.__annotate__.__code__
+    constants = tuple(_Quoted(constant) if type(constant) is str else constant for constant in code.co_consts)
+    annotate = _replace_code(owner.__annotate__, code.replace(co_consts=constants))
+    texts = annotationlib.call_annotate_function(annotate, Format.STRING, owner=owner)
+    return {str(name): str(text) for name, text in texts.items()}
+
+
+class _Quoted(str):
+    """A string in an annotation, which has the operators of a type."""
+
+    __slots__ = ()
+
+    def __or__(self, other: Any) -> Any:
+        return _Quoted(f"({self}) | ({other if isinstance(other, str) else annotationlib.type_repr(other)})")
+
+    __ror__ = __or__
+
+    def __getitem__(self, arguments: Any) -> Any:
+        return self
+
+
+def _replace_code(function: Any, code: types.CodeType) -> types.FunctionType:
+    parts = (function.__defaults__, function.__closure__, function.__kwdefaults__)
+    return types.FunctionType(code, function.__globals__, None, *parts)
 
 
 def read_written_types(cls: type) -> dict[str, Any]:

@@ -95,11 +95,11 @@ class Relocation:
         if self._formats.encode(old) == self._formats.encode(new):
             return form
         match form, old, new:
-            case (["record", _, signatures, attributes] | ["edited", attributes, dict(signatures)]), dict(), dict():
+            case ((["record", _, signatures, attributes] | ["edited", attributes, dict(signatures)]), dict(), dict()):
                 return ["edited", self._subtract_all(attributes, old, new), signatures]
             case ["dict" | "OrderedDict" | "Counter", *parts], dict(), dict() if len(parts) == 2 * len(old):
                 return ["edited", self._subtract_all(dict(zip(old, parts[1::2], strict=True)), old, new), None]
-            case (["list", *items] | ["deque", ["list", *items], _]), list(), list():
+            case ((["list", *items] | ["deque", ["list", *items], _]), list(), list()):
                 by_index = (dict(enumerate(parts)) for parts in (items, old, new))
                 return ["edited", self._subtract_all(*by_index), form[2] if form[0] == "deque" else None]
             case ["edited", forms, limit], dict() | list(), _ if type(new) is type(old):  # by an earlier migration
@@ -157,7 +157,7 @@ def _iter_nested_parts(data: Any, exact: Any) -> Iterator[tuple[Any, Any]]:
             members = [(data[name], field[1]) for name, field in fields.items() if name in data and field[1:]]
         case ["record", _, _, attributes], dict():
             members = [(data[name], item) for name, item in attributes.items() if name in data]
-        case (["list" | "tuple", *items] | ["deque", ["list", *items], _]), list() if len(items) == len(data):
+        case ((["list" | "tuple", *items] | ["deque", ["list", *items], _]), list()) if len(items) == len(data):
             members = zip(data, items, strict=True)
         case ["dict" | "OrderedDict", *parts], dict() if len(parts) == 2 * len(data):
             members = zip(data.values(), parts[1::2], strict=True)

@@ -21,7 +21,13 @@ from actors.encoding.custom_types import (
     is_record,
     list_record_fields,
 )
-from actors.encoding.declared import format_class_name, is_typed_dict, is_union_member, needs_stand_ins, read_field_types
+from actors.encoding.declared import (
+    format_class_name,
+    is_typed_dict,
+    is_union_member,
+    needs_stand_ins,
+    read_field_types,
+)
 from actors.encoding.supplement import CLASS_KEY, UNSET_KEY
 
 Hook = Callable[[Any, Any], Any]
@@ -178,7 +184,7 @@ def _convert_record(cls: Any, struct: type[msgspec.Struct], data: Any, hook: Hoo
 def _convert_union(
     classes: list[tuple[Any, Any]], dicts: list[tuple[Any, Any]], others: list[Any], data: Any, hook: Hook
 ) -> Any:
-    """``classes`` has the members that are written with their names, by class; ``dicts`` each ``TypedDict``, by keys."""
+    """``classes`` has the members that are written with names, by class; ``dicts`` each ``TypedDict``, by keys."""
     if is_pydantic_model(type(data)) and any(isinstance(data, cls) for cls, _ in classes):
         return data  # A supplement has restored the model.
     if isinstance(data, dict) and CLASS_KEY in data:

@@ -10,8 +10,8 @@ from actors.durable.store import Change
 from actors.durable.stranded import (
     belongs_to_one_system,
     record_left_jobs,
-    warn_about_left_jobs,
     refuse_unstable_queue,
+    warn_about_left_jobs,
 )
 from actors.durable.wakeups import Wakeup, WakeupMark
 from actors.errors import StoreFailed

@@ -6,9 +6,8 @@ from typing import ClassVar
 
 import pytest
 
-from actors import Actor, Ask, Durable, StartFailed, System
+from actors import Actor, ActorError, Ask, Durable, StartFailed, System
 from actors import Durable as Kept
-from actors.durable.read_back import TYPE_SAMPLE
 from actors.testing import MemoryStore
 
 pytestmark = pytest.mark.usefixtures("unconfigured")
@@ -92,26 +91,35 @@ async def store_values(store, annotation, default, values=()):
             await holder.ask(Step())
 
 
+@dataclasses.dataclass
+class Stock:
+    units: dict[str, int] = dataclasses.field(default_factory=Counter)
+
+
 @pytest.mark.parametrize(
-    ("annotation", "default", "values", "field"),
+    ("annotation", "default", "values", "text"),
     [
-        (dict[str, int], OrderedDict(), [], "value"),
-        (bytes, b"", [bytearray(b"a"), bytearray(b"b")], "value"),
-        (list[dict[str, int]], [], [[Counter("a")]], "value[]"),
-        (dict[str, int], {}, [*({"a": number} for number in range(TYPE_SAMPLE)), Counter("b")], "value"),
+        (dict[str, int], OrderedDict(), [], "OrderedDict would be read back as dict: use a plain dict"),
+        (Stock, Stock(), [], r"Counter would be read back as dict.*\(at \.units\)"),
+        (bytes, b"", [bytearray(b"a")], "bytearray would be read back as bytes"),
+        (set[int], set(), [frozenset([1])], "frozenset would be read back as set"),
+        (list[dict[str, int]], [], [[*[{}] * 2000, Counter("a")]], "Counter would be read back as dict"),
+        (dict[str, int], {}, [*({"a": number} for number in range(130)), Counter("b")], "Counter would be read"),
     ],
 )
-async def test_a_value_that_changes_its_type_is_stored_with_one_warning(caplog, annotation, default, values, field):
+async def test_an_equal_value_of_another_type_is_refused(annotation, default, values, text):
     """SEMANTICS 22.11"""
-    await store_values(MemoryStore(), annotation, default, values)
-    assert list_warned_fields(caplog) == [field]
+    with pytest.raises(ActorError, match=f"Holder.value cannot be packed: a value of type {text}"):
+        await store_values(MemoryStore(), annotation, default, values)
 
 
-async def test_a_default_that_existing_state_replaces_with_a_plain_dict_is_named(caplog):
+@pytest.mark.parametrize(
+    ("annotation", "stored", "default"), [(dict[str, int], {"a": 1}, OrderedDict()), (Stock, Stock({"a": 1}), Stock())]
+)
+async def test_a_stored_state_opens_although_its_initial_value_would_be_refused(annotation, stored, default):
     store = MemoryStore()
-    await store_values(store, dict[str, int], {}, [{"a": 1}])
-    await store_values(store, dict[str, int], OrderedDict())
-    assert "OrderedDict would be read back as dict" in caplog.text
+    await store_values(store, annotation, Stock({}) if annotation is Stock else {}, [stored])
+    await store_values(store, annotation, default)
 
 
 @pytest.mark.parametrize("initial", [defaultdict(int), Counter()])
