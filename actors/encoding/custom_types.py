@@ -107,7 +107,7 @@ def list_record_fields(cls: type) -> Sequence[str] | None:
     if hasattr(cls, "__attrs_attrs__"):
         return [attribute.name for attribute in cls.__attrs_attrs__]
     names: Sequence[str] | None = getattr(cls, "_fields" if issubclass(cls, tuple) else "__struct_fields__", None)
-    return names
+    return names if isinstance(names, tuple) else None  # The metaclass of structs has a descriptor of that name.
 
 
 def is_record(cls: type) -> bool:

@@ -74,6 +74,96 @@ class Repository(Actor):
                 await repository.ask(Total())
 
 
+async def test_an_annotation_that_raises_affects_no_other(run_cell):
+    """SEMANTICS 1.17"""
+    cells = run_cell("""
+class Count(Ask[int]):
+    pass
+
+def define_class():
+    class Counter(Actor):
+        log: "Connection" | None = None
+        pool: None | "Connection"[int] = None
+        note: "any sentence, even this one" = ""
+        broken: int.missing = 0
+        count: Durable[int] = 0
+
+        def __init__(self, key: int, log: "Connection" | None = None) -> None:
+            self.step = key
+
+        async def receive(self, message: Count) -> "Connection" | int:
+            self.count += self.step
+            return self.count
+
+    return Counter
+""")
+    store = MemoryStore()
+    for total in (7, 14):
+        async with System(store=store) as system:
+            counter = (await system.spawn(Keyed(cells.define_class()), name="counters")).of(7)
+            assert await counter.ask(cells.Count()) == total
+            with pytest.raises(Refused, match="has no case"):
+                await counter.ask(Total())
+
+
+ALIASES = """
+from typing import Annotated, Final, NewType
+from actors import LargeDict
+
+type Stored[T] = Durable[T]
+type Table[K, V = str] = LargeDict[K, V]
+type History = Table[int]
+type Kept = Stored[Annotated[History, "entries"]]
+type Unknown = Durable[Connection]
+Texts = NewType("Texts", dict[int, str])
+
+class Add(Ask[int]):
+    pass
+
+class Base[T](Actor):
+    async def receive(self, message: Add) -> int:
+        self.entries[len(self.entries)] = "text"
+        return len(self.entries)
+
+class Holder[T](Base[T]):
+    entries: Stored[T]
+"""
+
+
+@pytest.mark.parametrize(
+    "definition",
+    [
+        *(
+            f"(Base): entries: {hint}"
+            for hint in ("Stored[Texts]", "Durable[History]", "Kept", "Final[Kept]", "'Kept'")
+        ),
+        "(Holder[History]): pass",
+    ],
+)
+async def test_a_field_is_stored_however_its_annotation_reaches_durable(run_cell, definition):
+    """SEMANTICS 1.17"""
+    cells, store = run_cell(f"{ALIASES}\nclass Chat{definition}"), MemoryStore()
+    for count in (1, 2):
+        async with System(store=store) as system:
+            assert await (await system.spawn(cells.Chat, name="chat")).ask(cells.Add()) == count
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        *(f"entries: {hint}" for hint in ("Stored[Connection]", "Unknown", "Kept | None", "list[Stored[int]]")),
+        "entries: ClassVar[Kept]",
+        "entries = Stored[int]",
+    ],
+)
+async def test_a_durable_alias_that_cannot_be_stored_is_refused(run_cell, line):
+    """SEMANTICS 1.17"""
+    cells = run_cell(f"{ALIASES}\nclass Chat(Base): {line}")
+    async with System(store=MemoryStore()) as system:
+        with pytest.raises(StartFailed, match=r"Chat\.entries (must be known|looks durable)"):
+            await system.spawn(cells.Chat, name="chat")
+
+
 async def test_an_unknown_name_in_a_durable_field_or_a_message_is_refused(run_cell):
     """SEMANTICS 1.17"""
     cells = run_cell("""

@@ -7,7 +7,7 @@ from actors import Actor, Ask, Durable, System
 
 
 class Add(Ask[dict]):
-    """Adds to the last field that the class declares, and returns all fields."""
+    """Adds to the last field that the class declares, and returns all fields as plain data."""
 
     amount: int = 0
 
@@ -30,7 +30,8 @@ class Showing(Actor):
             self.context.record(event(message.amount))
         elif message.amount:
             setattr(self, last, getattr(self, last) + message.amount)
-        return {name: getattr(self, name) for name in fields}
+        codec = self.context.system.codec
+        return codec.decode_value(codec.encode_value({name: getattr(self, name) for name in fields}))
 
 
 def convert_to_cents(self, saved):

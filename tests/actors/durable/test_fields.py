@@ -34,7 +34,7 @@ class Customer(Actor):
 
     async def receive(self, message: Get) -> Any:
         self.visits += 1
-        return {name: getattr(self, name) for name in type(self).__annotations__}
+        return msgspec.to_builtins({name: getattr(self, name) for name in type(self).__annotations__})
 
 
 class First(Customer):

@@ -1,12 +1,12 @@
 """A start that only reads takes nothing away from the classes that start later."""
 
 import copy
+import random
 from datetime import datetime
 from zoneinfo import ZoneInfo
 
 import msgspec
 import pytest
-from structlog.testing import capture_logs
 
 from actors import StartFailed, migration
 from actors.durable.store import Change
@@ -131,13 +131,23 @@ async def test_a_second_read_stores_nothing(cls):
     await show(store, newer)
 
 
-async def test_notes_are_left_out_if_the_store_has_no_room_for_them():
-    store = create_store(lines=[{"price": 3}] * 20)
-    store.max_change_bytes = 1000
-    with capture_logs() as entries:
-        shown = await show(store, define_class({"lines": list[NumberedLine]}))
-    assert "no room" in entries[0]["event"]
-    assert await store.scan("") == [("ann", msgspec.msgpack.encode(shown))]
+async def test_defaults_stay_hidden_if_the_store_has_no_room_for_two_copies_of_the_state():
+    """SEMANTICS 22.20"""
+    source = random.Random(0)
+    lines = [{"price": 3, "text": source.randbytes(500).hex()} for _ in range(900)]
+    store = create_store(lines=lines)
+    store.max_change_bytes = 1_000_000
+    line = msgspec.defstruct("Line", [("price", int), ("text", str), ("size", int, 0)])
+    shown = await show(store, define_class({"lines": list[line]}))
+    ((_, snapshot),) = await store.scan("")
+    assert len(snapshot) < store.max_change_bytes
+    assert msgspec.msgpack.decode(snapshot)["lines"] == shown["lines"], "earlier releases read the same fields"
+
+    def fill_sizes(self, saved):
+        return {"lines": [{"size": 7, **line} for line in saved["lines"]]}
+
+    filled = await show(store, define_class({"lines": list[line]}, **define_first(fill_sizes)))
+    assert filled["lines"] == [line | {"size": 7} for line in lines]
 
 
 async def test_notes_that_outlived_a_change_by_an_early_release_are_ignored():

@@ -68,7 +68,7 @@ async def test_models_with_equal_plain_data_keep_their_own_excluded_fields():
     assert [member.note for member in await load(store, list[Member], step=step)] == ["c", "b"]
 
 
-async def test_only_the_model_that_a_migration_edits_is_validated_again():
+async def test_no_validator_changes_what_a_migration_has_left_alone():
     """SEMANTICS 22.15"""
     club = pydantic.create_model("Club", title=(Hashed, ...), members=(list[Member], ...))
 
@@ -80,7 +80,7 @@ async def test_only_the_model_that_a_migration_edits_is_validated_again():
     await load(store, club, club(title="x", members=[create(Member, "demo"), create(Member)]))
     for _ in range(2):
         loaded = await load(store, club, step=migration(1, defaults=True)(drop_demo))
-        assert (loaded.title, list(map(describe, loaded.members))) == ("digest(digest(x))", [ANN])
+        assert (loaded.title, list(map(describe, loaded.members))) == ("digest(x)", [ANN])
 
 
 async def test_a_moved_time_keeps_its_zone_and_gives_it_to_no_equal_time():

@@ -2,7 +2,7 @@
 
 import pytest
 
-from actors import Actor, Jobs, Keyed, StartFailed, System
+from actors import Actor, Jobs, Keyed, StartFailed, Supervisor, System, child, list_jobs, submit
 from actors.testing import MemoryStore, SharedMemoryStore
 from tests.actors.durable.purses import Add, Coins
 
@@ -30,6 +30,23 @@ async def test_a_name_that_is_declared_stable_or_has_stored_data_is_accepted():
             {"coins": 0},
             {"coins": 1},
         ]
+
+
+@pytest.mark.parametrize("queue", [child(Jobs, Actor), child(Supervisor(children=[child(Jobs, Actor, name="jobs")]))])
+async def test_a_queue_is_refused_under_a_new_name_that_looks_random(queue):
+    """SEMANTICS 23.12"""
+    async with System(store=MemoryStore()) as system:
+        with pytest.raises(StartFailed, match=r"looks random.*Keyed.*stable_name=True"):
+            await system.spawn(queue.factory, *queue.args, name=NAME)
+
+
+async def test_a_queue_with_stored_jobs_keeps_its_name():
+    """SEMANTICS 23.12"""
+    store = MemoryStore()
+    async with System(store=store, stable_name=True) as system:
+        await submit(await system.spawn(Jobs, Actor, name=NAME), Add(), id="first", delay_seconds=60.0)
+    async with System(store=store) as system:
+        assert [job.id for job in await list_jobs(await system.spawn(Jobs, Actor, name=NAME))] == ["first"]
 
 
 async def test_the_name_does_not_matter_for_a_store_of_one_system():

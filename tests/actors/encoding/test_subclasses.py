@@ -7,7 +7,8 @@ from typing import Annotated, Any, NewType
 import pytest
 
 from actors import Actor, Ask, Down, System, Tell, Unpackable
-from actors.encoding.declared import DeclaredClasses
+from actors.encoding.annotations import resolve
+from actors.encoding.doubts import build_test
 
 
 @dataclass(frozen=True)
@@ -71,7 +72,29 @@ async def test_every_message_with_a_lost_subclass_is_refused(message):
     ],
 )
 def test_all_values_are_checked_only_if_a_class_is_named_without_its_subclasses(annotation, is_checked):
-    assert DeclaredClasses(annotation).has_subclassed_record is is_checked
+    assert (build_test(resolve(annotation).hint, is_message=False) is not None) is is_checked
+
+
+async def test_a_subclass_that_is_defined_after_the_first_messages_is_refused():
+    """SEMANTICS 1.14"""
+    kinds = []
+
+    @dataclass
+    class Shape:
+        def __init_subclass__(cls, kind):
+            kinds.append(kind)
+
+    class Draw(Tell):
+        shapes: list[Shape]
+
+    async with System() as system:
+        ledger = await system.spawn(Ledger)
+        await ledger.tell(Draw([Shape()]))
+        assert system.codec.encoders[Draw] is system.codec.encode_raw
+        circle = type("Circle", (Shape,), {}, kind="round")
+        with pytest.raises(Unpackable, match="Circle would be read back as .*Shape"):
+            await ledger.tell(Draw([circle()]))
+    assert kinds == ["round"]
 
 
 async def test_a_reply_with_a_lost_subclass_is_refused():

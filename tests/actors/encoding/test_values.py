@@ -2,21 +2,25 @@
 
 import asyncio
 import dataclasses
+import enum
 import sys
 import threading
-from datetime import UTC, datetime, timedelta
+from collections import Counter
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
+from functools import partial
 from typing import Any
+from uuid import UUID
 
 import msgspec
 import pydantic
 import pytest
 
-from actors import Actor, Ask, Durable, Jobs, Refused, System, Tell, submit
+from actors import Actor, Ask, Down, Durable, Jobs, Refused, System, Tell, Unpackable, submit
 from actors.codec import Codec
 from actors.encoding.supplement import unwrap, wrap
 from actors.testing import MemoryStore
-from tests.actors.encoding.samples import BERLIN, GiftOrder, Order, Page
+from tests.actors.encoding.samples import BERLIN, Box, GiftOrder, Order, Page
 
 NINE = datetime(2027, 1, 10, 9, tzinfo=BERLIN)
 
@@ -58,38 +62,68 @@ def transfer(value, written_as, read_as=None):
     )
 
 
+@dataclasses.dataclass
+class Doubled:
+    cents: int
+
+    def __post_init__(self):
+        self.cents *= 2
+
+
+class Size(enum.StrEnum):
+    SMALL = "small"
+
+
+CHANGED = [Decimal(15), UUID(int=1), date(2027, 1, 1), NINE, NINE.replace(tzinfo=None), {1}, frozenset(), Size.SMALL]
+CHANGED += [Shape("a"), Order(), Counter("a"), bytearray(b"a"), timedelta(1), {Size.SMALL: 1}, [({"a": {2}},)]]
+
+
 @pytest.mark.parametrize(
-    ("name", "annotation", "value", "field", "options"),
+    ("annotation", "value", "options"),
     [
-        ("AnyTuple", Any, (1, 2), "value", {}),
-        ("AnyModel", dict[str, Any], {"a": Order()}, "value[]", {}),
-        ("AnyZone", list[Any], [NINE], "value[]", {}),
-        ("Private", Locked, Locked(), "value._lock", {}),
-        ("NoRoom", datetime, NINE, "value", {"forbid_unknown_fields": True}),
+        *((dict[str, Any], {"a": [1, value]}, {}) for value in CHANGED),
+        *((hint, [Decimal(1)], {}) for hint in (Any, object, list, pydantic.JsonValue, list[object] | None)),
+        (Box, Box(Decimal(1)), {}),
+        (Locked, Locked(), {}),
+        (Doubled, Doubled(1), {}),
+        (datetime, NINE, {"forbid_unknown_fields": True}),
     ],
 )
-async def test_the_sender_is_warned_once_about_the_field_that_changes(
-    name, annotation, value, field, options, warnings
-):
+async def test_a_value_that_would_arrive_changed_is_refused_with_its_field(annotation, value, options):
     """SEMANTICS 1.14"""
-    message = define_echo(name, annotation, **options)(value)
+    cls = define_echo("Changing", annotation, **options)
     async with System() as system:
         mirror = await system.spawn(Mirror)
-        for _ in range(3):
-            await mirror.ask(message)
-    assert [entry["field"] for entry in warnings if "reply" not in entry["field"]] == [f"{name}.{field}"]
+        for send in (mirror.ask, partial(submit, await system.spawn(Jobs, Mirror))):
+            with pytest.raises(Unpackable, match=r"Changing\.value.* would be read back as .*: \w+"):
+                await send(cls(value))
 
 
-async def test_ordinary_messages_are_encoded_by_msgspec_alone_after_the_first_ones():
-    cls = define_echo("Ordinary", int)
+async def test_every_untyped_message_and_reply_is_checked():
+    """SEMANTICS 1.14"""
+    untyped, typed = define_echo("Untyped", Any), define_echo("Typed", Decimal)
     async with System() as system:
         mirror = await system.spawn(Mirror)
-        for number in range(130):
-            await mirror.ask(cls(number))
-        assert system.codec.encoders[cls] is system.codec.reply_encoders[cls] is system.codec.encode_raw
+        plain = {"a": [None, True, 1, 1.5, b"b", mirror, NINE.astimezone(UTC)], (1, 2): {}}
+        for _ in range(130):
+            assert await mirror.ask(untyped((1, plain))) == [1, plain]
+        with pytest.raises(Unpackable):
+            await mirror.ask(untyped(["a" * 100_000, Decimal(1)]))
+        with pytest.raises(Down, match="Typed reply cannot be packed.*Decimal"):
+            await mirror.ask(typed(Decimal(1)))
 
 
-async def test_a_lost_time_zone_in_untyped_state_is_reported(warnings):
+async def test_typed_messages_are_encoded_by_msgspec_alone():
+    class Ordinary(Ask[list[Circle]]):
+        value: dict[str, Circle | None]
+
+    async with System() as system:
+        system.codec.encode(Ordinary({}))
+        system.codec.encode_reply(Ordinary, [])
+        assert system.codec.encoders[Ordinary] is system.codec.reply_encoders[Ordinary] is system.codec.encode_raw
+
+
+async def test_untyped_state_refuses_a_time_whose_zone_would_be_lost():
     """SEMANTICS 22.11"""
 
     class Notes(Actor):
@@ -99,8 +133,16 @@ async def test_a_lost_time_zone_in_untyped_state_is_reported(warnings):
             self.notes["due"] = NINE
 
     async with System(store=MemoryStore()) as system:
-        await (await system.spawn(Notes, name="notes")).ask(Raise(""))
-    assert [entry["field"].rpartition(">.")[2] for entry in warnings] == ["Notes.notes[]"]
+        with pytest.raises(Down, match="Notes.notes cannot be packed: the time zone Europe/Berlin"):
+            await (await system.spawn(Notes, name="notes")).ask(Raise(""))
+
+
+def test_a_time_in_a_zone_that_the_reader_lacks_is_refused():
+    """SEMANTICS 1.13"""
+    typed = Codec(None).get_typed_codec(list[datetime])
+    plain, supplement = unwrap(typed.encode_wrapped([NINE]))
+    with pytest.raises(msgspec.ValidationError, match="Europe/Dublon.*tzdata"):
+        typed.decode_stored(plain, supplement.replace(b"Berlin", b"Dublon"))
 
 
 def test_a_model_keeps_its_other_values_if_a_private_attribute_cannot_be_sent():
@@ -135,8 +177,8 @@ async def test_plain_data_in_place_of_a_model_is_still_validated():
     async with System(store=MemoryStore()) as system:
         with pytest.raises(Refused, match="undecodable"):
             await (await system.spawn(Mirror)).ask(cls({"price": "much"}))
-        with pytest.raises(Refused, match="undecodable"):
-            await (await submit(await system.spawn(Jobs, Mirror, name="jobs"), cls({"price": "much"}))).result()
+        with pytest.raises(Unpackable, match="validation error"):
+            await submit(await system.spawn(Jobs, Mirror, name="jobs"), cls({"price": "much"}))
 
 
 def test_a_changed_model_keeps_the_values_of_its_unchanged_fields():
@@ -170,7 +212,7 @@ def test_a_validator_that_converts_an_older_model_still_runs():
 
 def test_a_supplement_does_not_undo_a_change_of_the_plain_form():
     typed = Codec(None).get_typed_codec(list[datetime])
-    _, supplement = typed.encode_parts([NINE])
+    _, supplement = unwrap(typed.encode_wrapped([NINE]))
     changed = datetime(2030, 1, 1, tzinfo=UTC)
     assert typed.decode_parts(msgspec.msgpack.encode([changed]), supplement) == [changed]
 
@@ -258,12 +300,21 @@ async def test_a_refusal_arrives_with_its_class_and_attributes(name):
     assert raised.value.args == ERRORS[name].args
 
 
-async def test_an_attribute_of_a_refusal_that_cannot_be_sent_is_reported(warnings):
+async def test_an_attribute_of_a_refusal_that_cannot_be_sent_is_left_out(warnings):
     """SEMANTICS 5.2"""
     async with System() as system:
-        with pytest.raises(Odd):
+        with pytest.raises(Odd) as raised:
             await (await system.spawn(Mirror)).ask(Raise("odd"))
+    assert not hasattr(raised.value, "lock")
     assert [entry["field"] for entry in warnings] == ["Odd.lock"]
+
+
+async def test_a_refusal_whose_detail_would_change_is_replaced():
+    """SEMANTICS 5.2"""
+    ERRORS["shape"] = Refused("too large", "it does not fit", Shape("a"))
+    async with System() as system:
+        with pytest.raises(Refused, match=r"unpackable.*Refused.detail .*Shape.*annotate the attribute"):
+            await (await system.spawn(Mirror)).ask(Raise("shape"))
 
 
 async def test_a_refusal_of_an_unknown_class_arrives_as_its_nearest_known_base():
