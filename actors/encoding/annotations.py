@@ -11,9 +11,10 @@ import inspect
 import sys
 import types
 from annotationlib import Format, ForwardRef
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import lru_cache, partial
+from itertools import starmap
 from typing import (
     Annotated,
     Any,
@@ -77,7 +78,24 @@ def _read_fields(hint: Any) -> dict[str, Resolved]:
         for name, annotation in read_annotations(base).items():
             if not (is_merged and name in written and written[name][0] == annotation):
                 written[name] = annotation, base
-    return {name: resolve(annotation, base, bindings.get(base)) for name, (annotation, base) in written.items()}
+    fields = {name: resolve(annotation, base, bindings.get(base)) for name, (annotation, base) in written.items()}
+    for name, (annotation, base) in written.items():
+        if base is not cls and bindings.get(base) and fields[name].hint != resolve(annotation, base).hint:
+            fields[name] = _include_base_arguments(fields[name], bindings)
+    return fields
+
+
+def _include_base_arguments(field: Resolved, classes: Iterable[type]) -> Resolved:
+    """An inherited field has its type from the arguments that ``classes`` pass to their bases."""
+    written = [(hint, cls) for cls in classes for base in types.get_original_bases(cls) for hint in get_args(base)]
+    parts = [field, *starmap(resolve, written)]
+    is_native = all(part.is_native for part in parts) and not any(_has_quotes(hint) for hint, _ in written)
+    return Resolved(field.hint, next((part.error for part in parts if part.error), None), is_native)
+
+
+def _has_quotes(hint: Any) -> bool:
+    arguments = () if get_origin(hint) is Literal else get_args(strip_metadata(hint))
+    return isinstance(strip_metadata(hint), str | ForwardRef) or any(map(_has_quotes, arguments))
 
 
 _read_cached_fields = lru_cache(MAX_CACHED_CLASSES)(_read_fields)
@@ -230,7 +248,9 @@ class _Resolver:
             return type(None) if hint is None else str if hint is LiteralString else hint
         resolved = tuple(part for argument in arguments for part in self._resolve_argument(argument, owner, bindings))
         if _is_alias(origin):
-            return self.expand(origin, origin, _bind_parameters(origin, resolved))
+            arguments_by_name = _bind_parameters(origin, resolved)
+            self.is_native &= tuple(arguments_by_name.values()) == resolved  # msgspec knows no defaults and no ``*Ts``.
+            return self.expand(origin, origin, arguments_by_name)
         return hint if resolved == arguments else origin[resolved if len(resolved) != 1 else resolved[0]]
 
     def _resolve_argument(self, argument: Any, owner: Any, bindings: Bindings) -> Sequence[Any]:
@@ -308,7 +328,8 @@ def _find_bound(variable: TypeVar) -> Any:
 
 
 def _bind_parameters(generic: Any, arguments: tuple[Any, ...]) -> Bindings:
-    parameters, values = list(getattr(generic, "__parameters__", ()) if arguments else ()), list(arguments)
+    parameters = getattr(generic, "__type_params__" if _is_alias(generic) else "__parameters__", ()) if arguments else ()
+    values = list(arguments)
     for index, parameter in enumerate(parameters):
         if isinstance(parameter, TypeVarTuple):
             end = len(values) - (len(parameters) - index - 1)

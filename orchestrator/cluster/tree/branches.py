@@ -103,7 +103,8 @@ def build_workers_supervisor(
             "layout": msgspec.to_builtins(components.layout),
             "stamps": stamps and [stamps.descriptor, 1 + config.workers.index(name)],
         }
-        args = [home, document(replace(config, runtime=components.nodes.runtime)), daemon_info]
+        settings = msgspec.msgpack.encode(document(replace(config, runtime=components.nodes.runtime)))
+        args = [home, msgspec.msgpack.decode(settings), daemon_info]  # As in a file, the settings have no tuples.
         process = format_worker_node_name(home, name)
 
         def create_process() -> NodeProcess:

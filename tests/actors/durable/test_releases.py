@@ -28,7 +28,7 @@ class Showing(Actor):
     async def receive(self, message: Add) -> dict:
         if message.coins:
             self.context.record(Added(message.coins))
-        return {name: getattr(self, name) for name in self._durable.types}
+        return msgspec.to_builtins({name: getattr(self, name) for name in self._durable.types}, enc_hook=vars)
 
 
 class Purse(Showing):

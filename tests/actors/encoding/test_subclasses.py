@@ -92,7 +92,7 @@ async def test_a_subclass_that_is_defined_after_the_first_messages_is_refused():
         await ledger.tell(Draw([Shape()]))
         assert system.codec.encoders[Draw] is system.codec.encode_raw
         circle = type("Circle", (Shape,), {}, kind="round")
-        with pytest.raises(Unpackable, match="Circle would be read back as .*Shape"):
+        with pytest.raises(Unpackable, match=r"Circle would be read back as .*Shape"):
             await ledger.tell(Draw([circle()]))
     assert kinds == ["round"]
 

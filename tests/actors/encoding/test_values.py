@@ -109,7 +109,7 @@ async def test_every_untyped_message_and_reply_is_checked():
             assert await mirror.ask(untyped((1, plain))) == [1, plain]
         with pytest.raises(Unpackable):
             await mirror.ask(untyped(["a" * 100_000, Decimal(1)]))
-        with pytest.raises(Down, match="Typed reply cannot be packed.*Decimal"):
+        with pytest.raises(Down, match=r"Typed reply cannot be packed.*Decimal"):
             await mirror.ask(typed(Decimal(1)))
 
 
@@ -133,7 +133,7 @@ async def test_untyped_state_refuses_a_time_whose_zone_would_be_lost():
             self.notes["due"] = NINE
 
     async with System(store=MemoryStore()) as system:
-        with pytest.raises(Down, match="Notes.notes cannot be packed: the time zone Europe/Berlin"):
+        with pytest.raises(Down, match=r"Notes.notes cannot be packed: the time zone Europe/Berlin"):
             await (await system.spawn(Notes, name="notes")).ask(Raise(""))
 
 
@@ -141,7 +141,7 @@ def test_a_time_in_a_zone_that_the_reader_lacks_is_refused():
     """SEMANTICS 1.13"""
     typed = Codec(None).get_typed_codec(list[datetime])
     plain, supplement = unwrap(typed.encode_wrapped([NINE]))
-    with pytest.raises(msgspec.ValidationError, match="Europe/Dublon.*tzdata"):
+    with pytest.raises(msgspec.ValidationError, match=r"Europe/Dublon.*tzdata"):
         typed.decode_stored(plain, supplement.replace(b"Berlin", b"Dublon"))
 
 
