@@ -328,7 +328,9 @@ def _find_bound(variable: TypeVar) -> Any:
 
 
 def _bind_parameters(generic: Any, arguments: tuple[Any, ...]) -> Bindings:
-    parameters = getattr(generic, "__type_params__" if _is_alias(generic) else "__parameters__", ()) if arguments else ()
+    parameters = (
+        getattr(generic, "__type_params__" if _is_alias(generic) else "__parameters__", ()) if arguments else ()
+    )
     values = list(arguments)
     for index, parameter in enumerate(parameters):
         if isinstance(parameter, TypeVarTuple):

@@ -151,11 +151,12 @@ class _Builder:
         tests |= {cls: _doubt for cls in classes if cls not in (Literal, *SCALAR_TYPES) and classes.count(cls) > 1}
         if not any(tests.values()):
             return None
+        bases = [cls for cls in tests if isinstance(cls, type) and cls not in SCALAR_TYPES]
 
         def test_member(value: Any) -> bool:
             cls = type(value)
             if cls not in tests and cls not in SCALAR_TYPES:
-                cls = next((base for base in tests if isinstance(base, type) and issubclass(cls, base)), object)
+                cls = next((base for base in bases if issubclass(cls, base)), object)
             test = tests.get(cls)
             return cls is not object if test is None else test(value)
 

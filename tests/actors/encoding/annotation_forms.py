@@ -98,6 +98,8 @@ TYPED = [
 OPEN = ["Any", "object", "Json", "OldJson", "JsonValue"]
 JSON = ["None", "1", "'a'", "[1.5, True]", "{'a': [{'b': None}]}"]
 NOT_JSON = [*(value for _, value in TYPED[5:-1]), "{'a': [Counter('a')]}", "[OrderedDict(a=1)]", "defaultdict(int)"]
+NOT_FOR_MODELS = r"Struct|\*Ts|OldJson|frozenset|ReadOnly"
+"""pydantic rejects these, or warns."""
 FORMS = [  # definitions, annotation, value; H and X stand for the inner annotation and value, N for a new name
     ("", "list[H]", "[X, X]"),
     ("", "Sequence[H]", "[X]"),
@@ -148,8 +150,10 @@ def draw_module(seed):
         hint, value = source.choice(OPEN), source.choice(JSON if is_declared else NOT_JSON)
     for depth in range(source.randrange(5)):
         names = {"H": hint, "X": value, "N": f"Form{depth}", "N_": f"Part{depth}"}
+        fits_model = not re.search(NOT_FOR_MODELS, "".join([hint, *definitions]))
+        form = source.choice([form for form in FORMS if fits_model or "BaseModel" not in form[0]])
         definition, hint, value = (
-            re.sub(r"\b(H|X|N_?)\b", lambda match, names=names: names[match[0]], text) for text in source.choice(FORMS)
+            re.sub(r"\b(H|X|N_?)\b", lambda match, names=names: names[match[0]], text) for text in form
         )
         definitions.append(definition)
     future = "from __future__ import annotations" if source.random() < 0.3 else ""
