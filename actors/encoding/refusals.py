@@ -31,7 +31,8 @@ def encode_refusal(formats: Formats, refusal: Refused) -> tuple[bytes, bytes]:
     known = _map_known_classes()
     names = [name for base in cls.__mro__ if known.get(name := format_class_name(base)) is base]
     if known.get(format_class_name(cls)) is not cls:
-        warn_once("a refusal arrives as its base class, because a newer class has its name", cls, type=cls.__qualname__)
+        event = "a refusal arrives as its base class, because a newer class has its name"
+        warn_once(event, format_class_name(cls), type=cls.__qualname__)
     plain = formats.encode([_make_encodable(formats, value) for value in (code, message, detail)])
     return plain, formats.encode((names, attributes, {}))  # Earlier releases put inexact values into the map.
 

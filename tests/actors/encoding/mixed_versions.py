@@ -9,7 +9,8 @@ from zoneinfo import ZoneInfo
 
 from pydantic import BaseModel, RootModel, field_validator
 
-from actors import Actor, Ask, Durable, Job, Jobs, Refused, Secret, System, Tell, submit
+from actors import Actor, Ask, BlockingPool, Durable, Job, Jobs, Refused, Secret, System, Tell, submit
+from actors.blocking import run
 
 NINE = datetime(2027, 1, 10, 9, tzinfo=ZoneInfo("Europe/Berlin"))
 SECRET = Secret(b"a secret of the tests")
@@ -112,6 +113,7 @@ async def serve(path):
     async with System("server") as system:
         await system.spawn(Mirror, name="mirror")
         await system.spawn(Jobs, Mirror, name="jobs")
+        await system.spawn(BlockingPool, name="pool")
         await system.listen(f"unix://{path}", SECRET)
         print("ready", flush=True)
         await system.blocking(sys.stdin.read)
@@ -126,6 +128,8 @@ async def call(path):
 
         for send in (system.ref("mirror", "server").ask, system.ref("jobs", "server").ask, run_job):
             await check_replies(send, Offers([Offer(price=1)]))
+        assert await system.ref("pool", "server").ask(run(sorted, (2, 1))) == [1, 2]
+        assert await system.ref("pool", "server").ask(run(divmod, 7, 2)) == [3, 1]
 
 
 if __name__ == "__main__":
