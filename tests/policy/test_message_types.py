@@ -55,7 +55,8 @@ def test_every_receive_has_an_annotation_that_is_checked_at_run_time():
     unchecked = {
         cls.__name__
         for cls in actor_classes
-        if read_annotated_types(cls.receive) is None and get_type_hints(cls.receive).get("message") is not Never
+        if read_annotated_types(cls.receive, cls, cls) is None
+        and get_type_hints(cls.receive).get("message") is not Never
     }
     assert len(actor_classes) > 30
     assert unchecked == ACCEPT_ANY_MESSAGE
