@@ -18,9 +18,9 @@ pytestmark = pytest.mark.slow
 PROGRAM = Path(__file__).with_name("mixed_versions.py")
 
 
-def start(tree, *arguments, **variables):
+def start(tree, *arguments, program=PROGRAM, **variables):
     environment = {**os.environ, "PYTHONPATH": str(tree), **variables}
-    command, pipe = [sys.executable, PROGRAM, *arguments], subprocess.PIPE
+    command, pipe = [sys.executable, program, *arguments], subprocess.PIPE
     return subprocess.Popen(command, env=environment, stdin=pipe, stdout=pipe, stderr=pipe, text=True)
 
 
@@ -43,6 +43,14 @@ def test_state_events_reminders_and_jobs_of_the_other_version_open(trees, tmp_pa
     """SEMANTICS 22.9, 22.15"""
     run(trees[writer], "write", tmp_path / "shop.db")
     assert run(trees[reader], "read", tmp_path / "shop.db", **variables) == "['1', '2', '3'] True\n"
+
+
+def test_compressed_notes_hide_the_defaults_of_a_released_state_and_the_release_ignores_them(trees, tmp_path):  # noqa: F811
+    """SEMANTICS 22.20"""
+    steps = [("release", "Book"), ("current", "SizedBook"), ("release", "SizedBook"), ("current", "FilledBook")]
+    program = PROGRAM.with_name("large_book.py")
+    shown = [run(trees[tree], tmp_path / "book.db", book, program=program).strip() for tree, book in steps]
+    assert shown == ["", "599 0", "599 0", "599 1000"]
 
 
 @pytest.mark.parametrize(("server", "client"), [("release", "current"), ("current", "release")])
