@@ -27,5 +27,5 @@ Beside that path:
 - Long computations: ``offloading`` (worker threads, and slices of long lists).
 - Other servers: ``aggregation/`` (aggregated APIs), ``streaming/`` (logs, exec, port-forward, proxy), ``kubelets/``
   (the kubelets' HTTPS API), ``outbound`` and ``webhook_service`` (calls to external services).
-- Formats: ``go_types`` (Go's type names in error messages).
+- Formats: ``go_types`` (Go's type names in error messages), ``answer_types`` (parts of webhooks' answers).
 """

@@ -8,10 +8,8 @@ import ssl
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from errno import ECONNRESET
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 from urllib.parse import urljoin, urlsplit
-
-import orjson
 
 from actors import Clock
 from orchestrator.http.environment_proxy import find_proxy
@@ -46,25 +44,6 @@ class OutboundClient:
         if session is not None:
             await session.close()
 
-    async def request_json(
-        self,
-        url: str,
-        tls: ssl.SSLContext | bool,
-        seconds: float,
-        body: Mapping[str, Any] | None = None,
-        headers: Mapping[str, str] | None = None,
-    ) -> dict[str, Any]:
-        """POST ``body``, or GET without one, and return the JSON object of the response. Raises ``CallError``."""
-        content = await self.request_bytes(url, tls, seconds, None if body is None else orjson.dumps(body), headers)
-        method = "GET" if body is None else "POST"
-        try:
-            document = orjson.loads(content)
-        except orjson.JSONDecodeError as error:
-            raise CallError(f"{method} {url}: the response is not JSON") from error
-        if not isinstance(document, dict):
-            raise CallError(f"{method} {url}: expected a JSON object, found {type(document).__name__}")
-        return document
-
     async def request_bytes(
         self,
         url: str,
@@ -90,7 +69,8 @@ class OutboundClient:
             raise (TransientCallError if is_reset else CallError)(
                 f"{method} {url}: {str(error) or type(error).__name__}"
             ) from error
-        if not 200 <= response.status < 300 or len(content) > MAX_RESPONSE_BYTES:
+        is_success = response.status == 200 if data is None else 200 <= response.status <= 206
+        if not is_success or len(content) > MAX_RESPONSE_BYTES:
             status = response.status
             is_transient = status == 429 or (status >= 500 and status != 503) or "Retry-After" in response.headers
             kind = TransientCallError if is_transient else CallError
@@ -100,7 +80,7 @@ class OutboundClient:
     async def _send(
         self, method: str, url: str, tls: ssl.SSLContext | bool, data: bytes | None, headers: Mapping[str, str] | None
     ) -> aiohttp.ClientResponse:
-        """Send a request. Redirects are followed only to HTTPS, and only without a body or headers that could leak."""
+        """Send a request. Redirects are followed only to HTTPS, and with a body only on the same server."""
         import aiohttp
 
         from orchestrator.http.client_response import LosslessResponse
@@ -116,10 +96,22 @@ class OutboundClient:
                 method, target, data=data, headers=all_headers, ssl=tls, proxy=find_proxy(target), allow_redirects=False
             )
             location = response.headers.get("Location")
-            if response.status not in REDIRECT_CODES or not location or data is not None or headers:
+            if response.status not in REDIRECT_CODES or not location:
+                return response
+            if (data is not None or headers) and find_local_redirect(target, response.status, location) is None:
                 return response
             response.close()
             target = urljoin(target, location)
             if urlsplit(target).scheme != "https":
                 raise CallError(f"{method} {url}: the server redirects to {target}, which does not use HTTPS")
         raise CallError(f"{method} {url}: the server redirects more than {MAX_REDIRECTS} times")
+
+
+def find_local_redirect(url: str, code: int, location: str) -> str | None:
+    """The URL at which to repeat a POST to ``url``, if the response redirects it within the same server.
+
+    Web frameworks do that to add or remove a final slash. No other server may get the contents of a review.
+    """
+    old, new = urlsplit(url), urlsplit(urljoin(url, location))
+    is_local = (old.scheme, old.hostname, old.port or 443) == (new.scheme, new.hostname, new.port or 443)
+    return new.geturl() if code in (307, 308) and location and is_local else None

@@ -22,7 +22,7 @@ from orchestrator.apiserver.admission.webhooks.client import WebhookClient
 from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
 from orchestrator.apiserver.admission.webhooks.plugins import WebhookAdmission
 from orchestrator.apiserver.aggregation.servers import AggregatedServerRegistry
-from orchestrator.apiserver.authentication.authenticator import TokenAuthenticator, TokenReader
+from orchestrator.apiserver.authentication.authenticator import TokenAuthenticator, TokenReader, TokenReviewer
 from orchestrator.apiserver.authentication.bootstrap_tokens import BootstrapTokenReader
 from orchestrator.apiserver.authentication.node_recovery import NodeRecoveryAuthenticator
 from orchestrator.apiserver.authentication.request_authenticator import RequestAuthenticator
@@ -203,7 +203,9 @@ class ApiServer(Actor):
         if config.authorizers is not None:
             self._install_authorizers(config.authorizers)
         readers = self._build_token_readers(config.authentication)
-        authenticator = TokenAuthenticator(self._tokens, storage, self.context.clock, readers, config.audiences)
+        authenticator = TokenAuthenticator(
+            self._tokens, storage, self.context.clock, readers, config.audiences, self._build_token_webhook()
+        )
         if config.authentication_file or config.authorization_file:
             self._watch_config_files(authenticator)
         self._request_authenticator = self._build_request_authenticator(authenticator, authorizer)
@@ -278,11 +280,16 @@ class ApiServer(Actor):
 
             self._issuers = [JwtIssuer(jwt, outbound, clock) for jwt in authentication.jwt]
             readers += self._issuers
-        if config.token_webhook is not None:
-            from orchestrator.apiserver.authentication.webhook import TokenWebhook
-
-            readers.append(TokenWebhook(*config.token_webhook, outbound, clock))
         return tuple(readers)
+
+    def _build_token_webhook(self) -> TokenReviewer | None:
+        config = self._config
+        if config.token_webhook is None:
+            return None
+        from orchestrator.apiserver.authentication.webhook import TokenWebhook
+
+        assert self._outbound is not None
+        return TokenWebhook(*config.token_webhook, config.audiences, self._outbound, self.context.clock)
 
     def _watch_config_files(self, authenticator: TokenAuthenticator) -> None:
         """Reload the authentication and authorization files whenever they change."""

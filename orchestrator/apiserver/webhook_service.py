@@ -6,8 +6,9 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-import msgspec
+import orjson
 
+from orchestrator.api.codec.answers import AnswerError, decode_object
 from orchestrator.apiserver.outbound import CallError, OutboundClient, TransientCallError
 from orchestrator.client.credentials import build_authorization_headers, create_tls_context
 from orchestrator.client.errors import KubeconfigError
@@ -44,24 +45,21 @@ class WebhookService:
     async def request_review[T](
         self, outbound: OutboundClient, review: Mapping[str, Any], seconds: float, kind: type[T]
     ) -> T:
-        """Send a review to the webhook and return the status in its response. Raises ``CallError``."""
-        url = self._access.server
-        response = await self._post_with_retries(outbound, review, seconds)
+        """Send a review to the webhook and return its response. Raises ``CallError``."""
+        content = await self._post_with_retries(outbound, orjson.dumps(review), seconds)
         try:
-            return msgspec.convert(response.get("status") or {}, kind)
-        except msgspec.ValidationError as error:
-            raise CallError(f"POST {url}: the response is invalid: {error}") from error
+            return decode_object(content, kind, review["apiVersion"], review["kind"])
+        except AnswerError as error:
+            raise CallError(f"POST {self.url}: the response is invalid: {error}") from error
 
-    async def _post_with_retries(
-        self, outbound: OutboundClient, review: Mapping[str, Any], seconds: float
-    ) -> dict[str, Any]:
+    async def _post_with_retries(self, outbound: OutboundClient, review: bytes, seconds: float) -> bytes:
         """All attempts together take at most ``seconds``."""
         clock, pauses = outbound.clock, list(RETRY_SECONDS)
         deadline = clock.monotonic() + seconds
         while True:
             try:
                 remaining, headers = deadline - clock.monotonic(), self._build_auth_headers()
-                return await outbound.request_json(self.url, self._tls_context, remaining, review, headers)
+                return await outbound.request_bytes(self.url, self._tls_context, remaining, review, headers)
             except TransientCallError:
                 if not pauses or clock.monotonic() + pauses[0] >= deadline:
                     raise

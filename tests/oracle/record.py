@@ -189,6 +189,8 @@ def run_kubernetes(apiserver: str, etcd: str, flags: Sequence[str] = ()) -> Iter
             f"--initial-cluster=default=http://127.0.0.1:{peer_port}",
         ]
         api_command = [*apiserver_command(apiserver, directory, secure_port, client_port), *flags]
+        if any(flag.startswith("--authorization-config") for flag in flags):
+            api_command.remove("--authorization-mode=RBAC")  # The two flags exclude each other.
         with run_process(etcd_command, directory / "etcd.log"), run_process(api_command, directory / "api.log"):
             server = ApiServerClient(f"https://127.0.0.1:{secure_port}")
             server.wait_ready(READY_SECONDS)

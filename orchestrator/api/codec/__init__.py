@@ -7,5 +7,6 @@ In reading order:
 - ``protobuf``, ``protobuf_writer``, ``wire``: read and write Kubernetes' protobuf format
 - ``type_check``: checks a parsed object against its type, and prunes unknown fields
 - ``decoding``: the slow path of that check, which reports Go's errors
+- ``answers``: reads the answers of webhooks, issuers and plugins into structs
 - ``zeros``: the zero values that Go writes for unset fields
 """

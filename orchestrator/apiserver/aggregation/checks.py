@@ -2,8 +2,7 @@
 
 from typing import NamedTuple
 
-import msgspec
-
+from orchestrator.api.codec.answers import Answer
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.client import describe_call_error
@@ -75,4 +74,4 @@ async def _fetch_resource_list(
     status, body = await fetch_as_user(server, address, server.path, CHECKER, proxy)
     if not 200 <= status < 300:
         raise CallFailed(f"bad status from {format_server_url(address)}{server.path}: {status}")
-    return msgspec.json.decode(body, type=ResourceList)
+    return Answer(body).decode(ResourceList)

@@ -14,8 +14,8 @@ from orchestrator.apiserver.aggregation.definition import AggregatedApi
 class ApiResource(msgspec.Struct, rename="camel"):
     """One entry of an ``APIResourceList``."""
 
-    name: str
-    kind: str
+    name: str = ""
+    kind: str = ""
     singular_name: str = ""
     namespaced: bool = False
     group: str = ""
@@ -28,7 +28,7 @@ class ApiResource(msgspec.Struct, rename="camel"):
 class ResourceList(msgspec.Struct, rename="camel"):
     """The ``APIResourceList`` that a server returns."""
 
-    group_version: str
+    group_version: str = ""
     resources: list[ApiResource] | None = None
 
 

@@ -11,6 +11,6 @@
 | ``bootstrap_tokens`` | tokens in Secrets, with which new nodes request their certificate |
 | ``sessions`` | login links and sessions of the web page |
 | ``configuration`` | reads an ``AuthenticationConfiguration`` |
-| ``issuer``, ``claims`` | tokens of OpenID Connect issuers, and the users that their claims describe |
+| ``issuer``, ``jose``, ``claims`` | tokens of OpenID Connect issuers, their signatures, and their users |
 | ``webhook`` | tokens that an external service verifies |
 """

@@ -34,6 +34,12 @@ class Unauthenticated(Exception):
         self.reason = reason or message
 
 
+def add_authenticated_group(user: str, groups: Sequence[str]) -> tuple[str, ...]:
+    """The groups of a user who has logged in. An authenticator may declare its user unauthenticated."""
+    is_decided = user == ANONYMOUS.user or AUTHENTICATED in groups or ANONYMOUS.groups[0] in groups
+    return tuple(groups) if is_decided else (*groups, AUTHENTICATED)
+
+
 def read_certificate_identity(subject: Mapping[str, Any]) -> Identity | None:
     """The identity in a verified client certificate: CN is the user, O the groups.
 
@@ -51,7 +57,7 @@ def read_certificate_identity(subject: Mapping[str, Any]) -> Identity | None:
     if not user or len(uids) > 1 or not all(uids):
         return None
     since = _parse_certificate_time(subject["notBefore"]) if NODES in groups and "notBefore" in subject else 0.0
-    return Identity(user, (*groups, AUTHENTICATED), uids[0] if uids else "", since=since)
+    return Identity(user, add_authenticated_group(user, groups), uids[0] if uids else "", since=since)
 
 
 def get_certificate_seconds_left(certificate: Mapping[str, Any]) -> float:
@@ -99,8 +105,16 @@ class TokenReader(Protocol):
         """The user of a token; None if the token is of another kind. Raises ``Unauthenticated``."""
 
 
+class TokenReviewer(Protocol):
+    """Reads bearer tokens that have audiences of their own."""
+
+    async def authenticate(self, token: str, audiences: Sequence[str]) -> TokenIdentity | None:
+        """The user of a token; None if the token is unknown. Raises ``Unauthenticated``."""
+
+
 class TokenAuthenticator:
-    """Reads service account tokens, and passes all other tokens to ``others``, which may be replaced.
+    """Reads service account tokens, and passes all other tokens to ``others``, which may be replaced, and then to
+    ``webhook``.
 
     ``tokens`` None: there is no key, and every service account token is refused. ``audiences`` are those of the API
     server.
@@ -113,7 +127,9 @@ class TokenAuthenticator:
         clock: Clock,
         others: Sequence[TokenReader] = (),
         audiences: Sequence[str] = (),
+        webhook: TokenReviewer | None = None,
     ) -> None:
+        self._webhook = webhook
         self._tokens = tokens
         self._storage = storage
         self._clock = clock
@@ -138,6 +154,12 @@ class TokenAuthenticator:
             else:
                 if identity is not None:
                     return identity, server_audiences
+        try:
+            if self._webhook is not None and (reviewed := await self._webhook.authenticate(token, audiences)):
+                return reviewed
+        except Unauthenticated as error:
+            message = str(error)
+            reasons.append(error.reason)
         claims = _read_unverified_claims(token)
         if self._tokens is not None and claims.get("iss") in self._tokens.issuers:
             reasons.insert(0, f"ServiceAccount token for {claims.get('sub')!r}: {account_error}")

@@ -3,7 +3,9 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.apiserver.authentication.authenticator import AUTHENTICATED, Unauthenticated
+import msgspec
+
+from orchestrator.apiserver.authentication.authenticator import Unauthenticated, add_authenticated_group
 from orchestrator.apiserver.authentication.configuration import ClaimMapping as Rule
 from orchestrator.apiserver.authentication.configuration import JwtAuthenticatorConfig, compile_expression
 from orchestrator.client.protocol import Identity
@@ -31,15 +33,16 @@ class ClaimMapper:
         not accept."""
         mappings = self._jwt.claim_mappings
         _refuse_distributed_claim(mappings.groups.claim, claims)
+        claims = _convert_numbers(claims)
         identity = Identity(
             self._map_username(claims),
-            (*self._map_string_list("groups", mappings.groups, claims), AUTHENTICATED),
+            tuple(self._map_groups(mappings.groups, claims)),
             self._map_string("uid", mappings.uid, claims) if mappings.uid != Rule() else "",
             self._map_extra(claims),
         )
         self._check_claims(claims)
         self._check_user(identity)
-        return identity
+        return msgspec.structs.replace(identity, groups=add_authenticated_group(identity.user, identity.groups))
 
     def _map_username(self, claims: Claims) -> str:
         rule = self._jwt.claim_mappings.username
@@ -51,23 +54,31 @@ class ClaimMapper:
         return (rule.prefix or "") + name
 
     def _map_string(self, attribute: str, rule: Rule, claims: Claims) -> str:
-        value = self._evaluate_expression(rule.expression, claims) if rule.expression else claims.get(rule.claim)
+        value = (
+            self._evaluate_expression(rule.expression, claims) if rule.expression else _read_claim(claims, rule.claim)
+        )
         if not isinstance(value, str):
             raise Unauthenticated(f"oidc: parse {attribute}: expected a string, found {value!r}")
         return value
 
-    def _map_string_list(self, attribute: str, rule: Rule, claims: Claims) -> list[str]:
-        value = self._evaluate_expression(rule.expression, claims) if rule.expression else claims.get(rule.claim)
-        return [(rule.prefix or "") + text for text in _to_string_list(attribute, value)]
+    def _map_groups(self, rule: Rule, claims: Claims) -> list[str]:
+        """An expression drops empty names. A claim keeps them, and a null in its list is an empty name."""
+        if rule.expression:
+            return [
+                name for name in _to_string_list("groups", self._evaluate_expression(rule.expression, claims)) if name
+            ]
+        value = claims.get(rule.claim) if rule.claim else None
+        names = ["" if name is None else name for name in value] if isinstance(value, list) else value
+        return [(rule.prefix or "") + name for name in _to_string_list("groups", names)]
 
     def _map_extra(self, claims: Claims) -> dict[str, list[str]]:
         extra = {}
-        if isinstance(claims.get("jti"), str):
+        if isinstance(claims.get("jti"), str) and claims["jti"]:
             extra["authentication.kubernetes.io/credential-id"] = [f"JTI={claims['jti']}"]
         for mapping in self._jwt.claim_mappings.extra:
             values = _to_string_list(mapping.key, self._evaluate_expression(mapping.value_expression, claims))
-            if values:
-                extra[mapping.key] = values
+            if any(values):
+                extra[mapping.key] = [value for value in values if value]
         return extra
 
     def _evaluate_expression(self, text: str, claims: Claims) -> Any:
@@ -83,7 +94,7 @@ class ClaimMapper:
                     raise Unauthenticated(f"oidc: {_format_rule_failure(rule.expression, rule.message)}")
             elif rule.claim not in claims:
                 raise Unauthenticated(f"oidc: required claim {rule.claim} not present in ID token")
-            elif claims[rule.claim] != rule.required_value:
+            elif _read_claim(claims, rule.claim) != rule.required_value:
                 detail = f"Got = {claims[rule.claim]}, want = {rule.required_value}"
                 raise Unauthenticated(f"oidc: required claim {rule.claim} value does not match. {detail}")
 
@@ -91,7 +102,7 @@ class ClaimMapper:
         user = {
             "username": identity.user,
             "uid": identity.uid,
-            "groups": list(identity.groups[:-1]),
+            "groups": list(identity.groups),
             "extra": identity.extra,
         }
         for expression, rule in self._user_rules:
@@ -109,14 +120,26 @@ def _refuse_distributed_claim(name: str, claims: Claims) -> None:
         )
 
 
-def _to_string_list(attribute: str, claim_value: Any) -> list[str]:
-    """A claim's value as a list. A string becomes a list of one; None and "" become an empty list."""
-    if not claim_value:
-        return []
-    values = [claim_value] if isinstance(claim_value, str) else claim_value
-    if not isinstance(values, list) or not all(isinstance(value, str) for value in values):
-        raise Unauthenticated(f"oidc: parse {attribute}: expected a string or a list of strings, found {claim_value!r}")
-    return [value for value in values if value]
+def _convert_numbers(value: Any) -> Any:
+    """CEL gets every number of a token as a double."""
+    if isinstance(value, dict):
+        return {key: _convert_numbers(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_convert_numbers(item) for item in value]
+    return float(value) if type(value) is int else value
+
+
+def _read_claim(claims: Claims, name: str) -> Any:
+    """The value of a claim that should be a string. Null is the empty string, and a missing claim is None."""
+    return "" if name in claims and claims[name] is None else claims.get(name)
+
+
+def _to_string_list(attribute: str, value: Any) -> list[str]:
+    """A string becomes a list of one, and None an empty list."""
+    values = [] if value is None else [value] if isinstance(value, str) else value
+    if not isinstance(values, list) or not all(isinstance(item, str) for item in values):
+        raise Unauthenticated(f"oidc: parse {attribute}: expected a string or a list of strings, found {value!r}")
+    return values
 
 
 def _format_rule_failure(expression: str, message: str) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from orchestrator.api.files.syntax import FileSyntaxError, decode_text
-from orchestrator.apiserver.authentication.authenticator import AUTHENTICATED
+from orchestrator.apiserver.authentication.authenticator import add_authenticated_group
 from orchestrator.client.protocol import Identity
 
 
@@ -34,7 +34,7 @@ def load_static_tokens(path: Path) -> StaticTokenReader:
             raise ValueError(f"{path}, line {number}: expected a token, a user name and a UID, separated by commas")
         if row and row[0]:
             groups = [group for group in row[3].split(",") if group] if len(row) > 3 else []
-            identities[row[0]] = Identity(row[1], tuple(dict.fromkeys((*groups, AUTHENTICATED))), row[2])
+            identities[row[0]] = Identity(row[1], add_authenticated_group(row[1], groups), row[2])
     return StaticTokenReader(identities)
 
 

@@ -1,13 +1,12 @@
 """Whether a user may do something: the node authorizer, then RBAC."""
 
 from collections.abc import Sequence
-from functools import partial
 from typing import TYPE_CHECKING
 
 import msgspec
 
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.field_selectors import parse_field_selector
+from orchestrator.apimachinery.field_selectors import FieldTerm, parse_field_selector
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.selectors import SelectorError
 from orchestrator.apiserver.authorization.components import collect_gated_permissions, is_allowed_for_controller
@@ -112,7 +111,7 @@ class Authorizer:
     async def require_allowed(self, identity: Identity, attributes: RequestAttributes) -> None:
         """Authorizes a request, after fetching the data that the decision needs. Raises Forbidden if it is denied."""
         if await self.prefetch_and_decide(identity, attributes) is None:
-            raise self.forbidden(identity, attributes)
+            raise self._build_refusal(identity, attributes)
 
     async def build_reply(self, identity: Identity, attributes: RequestAttributes) -> Authorized:
         """Authorizes a request on behalf of the HTTP server."""
@@ -120,7 +119,7 @@ class Authorizer:
             reason = await self.prefetch_and_decide(identity, attributes)
         except errors.StatusError as error:
             return Authorized(error.status)
-        status = self.forbidden(identity, attributes).status if reason is None else None
+        status = self._build_refusal(identity, attributes).status if reason is None else None
         return Authorized(status, decision=self._describe_decision(identity, attributes, reason))
 
     def authorize_call(self, call: Call) -> None:
@@ -131,7 +130,7 @@ class Authorizer:
         if call.record is not None:
             call.record.annotate_access(self._describe_decision(call.identity, attributes, reason))
         if reason is None:
-            raise self.forbidden(call.identity, attributes)
+            raise self._build_refusal(call.identity, attributes)
 
     def _describe_decision(
         self, identity: Identity, attributes: RequestAttributes, reason: str | None
@@ -139,6 +138,17 @@ class Authorizer:
         if reason is None:
             return AccessDecision(False, self.get_denial_reason(identity, attributes))
         return AccessDecision(True, reason)
+
+    def _build_refusal(self, identity: Identity, attributes: RequestAttributes) -> errors.StatusError:
+        """Forbidden, or an internal error if a webhook failed that might have allowed the request."""
+        error = self.get_evaluation_error(identity, attributes)
+        return errors.internal(error) if error else self.forbidden(identity, attributes)
+
+    def get_evaluation_error(self, identity: Identity, attributes: RequestAttributes) -> str:
+        """Why a webhook gave no valid decision about a refused request, or ""."""
+        if self.chain is None or not identity.remote or self._is_removed_node(identity):
+            return ""
+        return self.chain.decide(identity, attributes).error
 
     def forbidden(self, identity: Identity, attributes: RequestAttributes) -> errors.StatusError:
         """The Forbidden error for a request that ``allows`` refused."""
@@ -205,8 +215,9 @@ def is_node_restricted(identity: Identity) -> bool:
 
 def attributes_of(request: Request) -> RequestAttributes:
     attributes = attributes_of_target(request.verb, request.target)
-    text = request.options.field_selector
-    return add_field_selector(attributes, text) if text and request.verb in COLLECTIONS else attributes
+    if request.verb not in COLLECTIONS:
+        return attributes
+    return add_selectors(attributes, request.options.field_selector, request.options.label_selector)
 
 
 def attributes_of_target(verb: str, target: Target) -> RequestAttributes:
@@ -216,16 +227,31 @@ def attributes_of_target(verb: str, target: Target) -> RequestAttributes:
     )
 
 
-def add_field_selector(attributes: RequestAttributes, text: str) -> RequestAttributes:
-    """Adds the field selector ``text`` to ``attributes``. A list or watch that selects one name is authorized by that
-    name."""
-    try:
-        exact = parse_field_selector(text).exact_matches()
-    except SelectorError:  # the verb's handler reports the invalid selector later
+def add_selectors(attributes: RequestAttributes, fields: str, labels: str) -> RequestAttributes:
+    """Adds the selectors of a request. A list or watch that selects one name is authorized by that name."""
+    if not fields and not labels:
         return attributes
-    change = partial(msgspec.structs.replace, attributes, fields=tuple(exact.items()))
-    name = exact.get("metadata.name", "")
-    return change(name=name) if name and not attributes.name and attributes.verb in ("list", "watch") else change()
+    attributes = restrict_to_selectors(attributes, parse_field_terms(fields), labels)
+    name = attributes.get_field_selector_value("metadata.name")
+    is_named = name and not attributes.name and attributes.verb in ("list", "watch")
+    return msgspec.structs.replace(attributes, name=name) if is_named else attributes
+
+
+def restrict_to_selectors(attributes: RequestAttributes, terms: Sequence[FieldTerm], labels: str) -> RequestAttributes:
+    return msgspec.structs.replace(
+        attributes,
+        fields=tuple([(term.field, term.value) for term in terms if term.equal]),
+        excluded_fields=tuple([(term.field, term.value) for term in terms if not term.equal]),
+        label_selector=labels,
+    )
+
+
+def parse_field_terms(text: str) -> Sequence[FieldTerm]:
+    """An invalid selector restricts nothing. The verb's handler reports it later."""
+    try:
+        return parse_field_selector(text).terms
+    except SelectorError:
+        return ()
 
 
 def is_allowed_for_trusted_node(identity: Identity, attributes: RequestAttributes) -> bool:

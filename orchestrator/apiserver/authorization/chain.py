@@ -36,7 +36,7 @@ class AuthorizerChain:
         """The decision, from the responses that ``prefetch_decisions`` has fetched."""
         if SUPERUSERS in identity.groups:
             return AuthorizerDecision(True)
-        reasons = []
+        reasons, error = [], ""
         for step in self._steps:
             opinion = (
                 step.get_cached_decision(identity, attributes)
@@ -46,7 +46,8 @@ class AuthorizerChain:
             if opinion.allowed is not None:
                 return opinion
             reasons.append(opinion.reason)
-        return AuthorizerDecision(None, "\n".join(filter(None, reasons)))
+            error = error or opinion.error
+        return AuthorizerDecision(None, "\n".join(filter(None, reasons)), error)
 
     async def prefetch_decisions(self, identity: Identity, requests: Sequence[RequestAttributes]) -> None:
         """Ask the webhooks, unless an authorizer before them decides."""

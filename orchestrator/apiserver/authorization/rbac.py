@@ -41,6 +41,10 @@ class RequestAttributes(msgspec.Struct, frozen=True, gc=False):
     path: str = ""
     fields: tuple[tuple[str, str], ...] = ()
     """For a list or watch: the field values that its field selector requires, as ``("spec.nodeName", "node-1")``."""
+    excluded_fields: tuple[tuple[str, str], ...] = ()
+    """The field values that the field selector excludes."""
+    label_selector: str = ""
+    """The text of the label selector, which only webhooks need parsed."""
 
     @property
     def full_resource(self) -> str:

@@ -6,13 +6,18 @@ however often it is authorized.
 
 from typing import NamedTuple
 
-import msgspec
 import orjson
 
 from actors import Clock
 from actors.log import Log
 from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apiserver.authorization.access_review import (
+    REVIEW_TYPES,
+    build_review,
+    build_review_spec,
+    fill_unset_fields,
+)
 from orchestrator.apiserver.authorization.configuration import WebhookAuthorizerSettings
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.outbound import CallError, OutboundClient
@@ -36,19 +41,13 @@ class AuthorizerDecision(NamedTuple):
 
     allowed: bool | None
     reason: str = ""
+    error: str = ""
+    """Why the authorizer failed. Callers see this text, so the details are only in the log."""
 
 
 NO_OPINION = AuthorizerDecision(None)
 NOT_FETCHED = AuthorizerDecision(False, "the decision of the authorization webhook is not available; try again")
 """Replaces a decision that was evicted or lost in a reload. It may have been a denial, so no later authorizer runs."""
-
-
-class AccessReviewStatus(msgspec.Struct, frozen=True):
-    """The status of a SubjectAccessReview."""
-
-    allowed: bool = False
-    denied: bool = False
-    reason: str = ""
 
 
 class WebhookAuthorizer:
@@ -79,19 +78,21 @@ class WebhookAuthorizer:
     async def _call_webhook(self, spec: Object) -> tuple[float, AuthorizerDecision]:
         """Returns for how many seconds the webhook's decision may be cached, and the decision."""
         settings = self._settings
-        failed = 0.0, AuthorizerDecision(False if settings.denies_on_failure else None)
-        verdicts = [condition.evaluate(spec) for condition in settings.conditions]
+        failed = (
+            0.0,
+            AuthorizerDecision(False if settings.denies_on_failure else None, error="an authorization webhook failed"),
+        )
+        request = fill_unset_fields(spec)
+        verdicts = [condition.evaluate(request) for condition in settings.conditions]
         if any(not verdict.error and verdict.value is not True for verdict in verdicts):
             return 0.0, NO_OPINION
         condition_error = next((verdict.error for verdict in verdicts if verdict.error), "")
-        if settings.version == "v1beta1":
-            spec = {"group" if key == "groups" else key: value for key, value in spec.items()}
-        review = {"apiVersion": f"authorization.k8s.io/{settings.version}", "kind": "SubjectAccessReview", "spec": spec}
+        review = build_review(settings.version, spec)
         try:
             if condition_error:
                 raise CallError(f"a match condition failed: {condition_error}")
-            status = await settings.service.request_review(
-                self._outbound, review, settings.timeout_seconds, AccessReviewStatus
+            answer = await settings.service.request_review(
+                self._outbound, review, settings.timeout_seconds, REVIEW_TYPES[settings.version]
             )
         except CallError as error:
             log.warning("an authorization webhook failed", reason=str(error), denied=settings.denies_on_failure)
@@ -99,6 +100,10 @@ class WebhookAuthorizer:
                 REVIEW.report_failure(error, subject=settings.service.url)
             return failed
         REVIEW.report_success(subject=settings.service.url)
+        status = answer.status
+        if status.denied and status.allowed:
+            contradiction = "webhook subject access review returned both allow and deny response"
+            return settings.refused_seconds, AuthorizerDecision(False, status.reason, contradiction)
         if status.denied:
             return settings.refused_seconds, AuthorizerDecision(False, status.reason)
         if status.allowed:
@@ -108,22 +113,3 @@ class WebhookAuthorizer:
 
 def _build_cache_key(spec: Object) -> bytes:
     return orjson.dumps(spec, option=orjson.OPT_SORT_KEYS)
-
-
-def build_review_spec(identity: Identity, attributes: RequestAttributes) -> Object:
-    """The spec of the SubjectAccessReview for a request."""
-    spec: Object = {
-        "user": identity.user,
-        "uid": identity.uid,
-        "groups": list(identity.groups),
-        "extra": identity.extra,
-    }
-    if attributes.path:
-        review_attributes: Object = {"path": attributes.path, "verb": str(attributes.verb)}
-        return {key: value for key, value in spec.items() if value} | {"nonResourceAttributes": review_attributes}
-    names = ("namespace", "verb", "group", "version", "resource", "subresource", "name")
-    review_attributes = {name: str(value) for name in names if (value := getattr(attributes, name))}
-    if attributes.fields:
-        terms = [{"key": name, "operator": "In", "values": [value]} for name, value in attributes.fields]
-        review_attributes["fieldSelector"] = {"requirements": terms}
-    return {key: value for key, value in spec.items() if value} | {"resourceAttributes": review_attributes}

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 import msgspec
 import orjson
 
+from orchestrator.api.codec.answers import format_kind
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import ConversionWebhook, CustomResource
 from orchestrator.apimachinery import errors
@@ -19,7 +20,6 @@ from orchestrator.apiserver.conversion.review import (
     UNKNOWN_VERSION,
     ConversionFailed,
     encode_conversion_request,
-    format_group_version_kind,
     parse_conversion_response,
 )
 from orchestrator.apiserver.storage import to_encoded_object
@@ -181,8 +181,6 @@ def _get_webhook_address(webhook: ConversionWebhook) -> WebhookAddress:
 
 def conversion_failed_error(obj: Object, reason: str) -> errors.StatusError:
     """The error for a failed conversion. As upstream, its Status has no ``reason``."""
-    error = errors.status(
-        500, "", f"conversion webhook for {format_group_version_kind(obj['apiVersion'], obj['kind'])} {reason}"
-    )
+    error = errors.status(500, "", f"conversion webhook for {format_kind(obj['apiVersion'], obj['kind'])} {reason}")
     del error.status["reason"]
     return error

@@ -9,10 +9,12 @@ from typing import Any
 import msgspec
 import orjson
 
+from orchestrator.api.codec.answers import AnswerError, decode_object, format_kind
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, aggregate_errors
 from orchestrator.apimachinery.meta import validate_annotations, validate_labels
 from orchestrator.apimachinery.quoting import quote
+from orchestrator.apiserver.answer_types import ApiStruct, Status
 
 GROUP = "apiextensions.k8s.io"
 UNKNOWN_VERSION = "no supported conversion review versions"
@@ -31,24 +33,23 @@ class ConversionFailed(Exception):
         self.reason = reason
 
 
-class _Result(msgspec.Struct, frozen=True):
-    status: str = ""
-    message: str = ""
-
-
-class _Response(msgspec.Struct):
+class _Request(ApiStruct, frozen=True):
     uid: str = ""
-    convertedObjects: list[Any] | None = None
-    result: _Result = _Result()
+    desired_api_version: str = msgspec.field(name="desiredAPIVersion", default="")
+    objects: list[Any] = []
 
 
-class _Review(msgspec.Struct):
-    apiVersion: str = ""
+class _Response(ApiStruct, frozen=True):
+    uid: str = ""
+    converted_objects: list[Any] = []
+    result: Status = Status()
+
+
+class _Review(ApiStruct, frozen=True):
+    api_version: str = ""
     kind: str = ""
+    request: _Request | None = None
     response: _Response | None = None
-
-
-_decode = msgspec.json.Decoder(_Review).decode
 
 
 def encode_conversion_request(version: str, uid: str, api_version: str, objects: Sequence[bytes]) -> bytes:
@@ -73,13 +74,13 @@ def parse_conversion_response(
 
 def _read_converted_objects(body: bytes, version: str, uid: str) -> list[Any]:
     try:
-        review = _decode(body)
-    except (msgspec.DecodeError, msgspec.ValidationError) as error:
-        raise ConversionFailed(f"failed: couldn't get version/kind; json parse error: {error}") from error
+        review = decode_object(body, _Review, f"{GROUP}/{version}", "ConversionReview")
+    except AnswerError as error:
+        raise ConversionFailed(f"failed: {error}") from error
     if version == "v1":
         expected = f"{GROUP}/v1, Kind=ConversionReview"
-        if (review.apiVersion, review.kind) != (f"{GROUP}/v1", "ConversionReview"):
-            actual = format_group_version_kind(review.apiVersion, review.kind)
+        if (review.api_version, review.kind) != (f"{GROUP}/v1", "ConversionReview"):
+            actual = format_kind(review.api_version, review.kind)
             raise ConversionFailed(f"failed: expected webhook response of {expected}, got {actual}")
     response = review.response
     if response is None:
@@ -89,12 +90,7 @@ def _read_converted_objects(body: bytes, version: str, uid: str) -> list[Any]:
     if response.result.status != "Success":
         reason = response.result.message or f"response.result.status was '{response.result.status}', not 'Success'"
         raise ConversionFailed(f"failed: {reason}")
-    return response.convertedObjects or []
-
-
-def format_group_version_kind(api_version: str, kind: str) -> str:
-    """A group, version and kind as Go prints them."""
-    return f"{api_version if '/' in api_version else '/' + api_version}, Kind={kind}"
+    return response.converted_objects
 
 
 def _validate_converted_object(source: Object, converted: Any, api_version: str) -> Object:

@@ -3,7 +3,7 @@
 from typing import TYPE_CHECKING
 
 from orchestrator.api.schema import Resource
-from orchestrator.apiserver.authorization.authorizer import COLLECTIONS, add_field_selector, attributes_of_target
+from orchestrator.apiserver.authorization.authorizer import COLLECTIONS, add_selectors, attributes_of_target
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.http.paths import ResourcePath
 from orchestrator.apiserver.http.query import parse_boolean
@@ -41,7 +41,7 @@ def derive_attributes(request: web.BaseRequest, path: ResourcePath) -> RequestAt
     attributes = attributes_of_target(derive_verb(request, path), path.target)
     if attributes.verb not in COLLECTIONS or path.watch:  # Below ``/watch/``, a selector earns no permission.
         return attributes
-    return add_field_selector(attributes, request.query.get("fieldSelector", ""))
+    return add_selectors(attributes, request.query.get("fieldSelector", ""), request.query.get("labelSelector", ""))
 
 
 def body_kind(method: str, path: ResourcePath, resource: Resource) -> str:

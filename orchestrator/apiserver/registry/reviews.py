@@ -1,6 +1,7 @@
 """Reviews: questions about who somebody is and what they may do, answered and never stored."""
 
-import msgspec
+from collections.abc import Sequence
+from contextlib import suppress
 
 from orchestrator.api.access_reviews import validate_access_review
 from orchestrator.api.custom.catalog import ResourceCatalog
@@ -8,8 +9,9 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field_selectors import FieldTerm
 from orchestrator.apimachinery.meta import rfc3339
+from orchestrator.apimachinery.selectors import SelectorError, from_label_selector
 from orchestrator.apiserver.authentication.authenticator import TokenAuthenticator, Unauthenticated
-from orchestrator.apiserver.authorization.authorizer import Authorizer, add_field_selector
+from orchestrator.apiserver.authorization.authorizer import Authorizer, parse_field_terms, restrict_to_selectors
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.managed_fields import track_update_ownership
@@ -78,6 +80,8 @@ class ReviewHandler:
             reason = self._authorizer.get_denial_reason(identity, attributes)
             if self._authorizer.denies_explicitly(identity, attributes):
                 status["denied"] = True
+            if error := self._authorizer.get_evaluation_error(identity, attributes):
+                status["evaluationError"] = error
         return status | {"reason": reason} if reason else status
 
     def _review_rules(self, identity: Identity, spec: Object) -> Object:
@@ -132,17 +136,24 @@ def _read_review_attributes(spec: Object) -> RequestAttributes:
         requested.get("namespace", ""),
         requested.get("name", ""),
     )
-    selected = add_field_selector(attributes, _read_field_selector(requested.get("fieldSelector") or {}))
-    return msgspec.structs.replace(selected, name=attributes.name)  # Only a real request is named by its selector.
+    terms = _read_field_terms(requested.get("fieldSelector") or {})
+    return restrict_to_selectors(attributes, terms, _read_label_selector(requested.get("labelSelector") or {}))
 
 
-def _read_field_selector(selector: Object) -> str:
-    """The equalities of a review's field selector, which has them as text or as requirements."""
-    terms = [
-        str(FieldTerm(requirement.get("key", ""), requirement["values"][0], equal=True))
+def _read_field_terms(selector: Object) -> Sequence[FieldTerm]:
+    """A review has a selector as text or as requirements. Those that no request could have are left out."""
+    return parse_field_terms(selector.get("rawSelector") or "") or [
+        FieldTerm(requirement.get("key", ""), requirement["values"][0], equal=requirement["operator"] == "In")
         for requirement in selector.get("requirements") or ()
-        if requirement.get("operator") == "In" and len(requirement.get("values") or ()) == 1
+        if requirement.get("operator") in ("In", "NotIn") and len(requirement.get("values") or ()) == 1
     ]
+
+
+def _read_label_selector(selector: Object) -> str:
+    terms = []
+    for requirement in selector.get("requirements") or ():
+        with suppress(SelectorError):
+            terms.append(str(from_label_selector({"matchExpressions": [requirement]})))
     return selector.get("rawSelector") or ",".join(terms)
 
 

@@ -10,6 +10,8 @@ from collections.abc import Callable, Mapping
 from datetime import datetime
 from typing import Any, NamedTuple
 
+import msgspec
+
 from orchestrator.client.errors import CredentialPluginError, KubeconfigError
 from orchestrator.client.kubeconfig.files import expect_type
 
@@ -26,6 +28,23 @@ class Credentials(NamedTuple):
     key: bytes
     expiry: float
     """The Unix time at which the credentials expire; infinite if they do not."""
+
+
+class _ExecStatus(msgspec.Struct, rename="camel"):
+    token: str = ""
+    client_certificate_data: str = ""
+    client_key_data: str = ""
+    expiration_timestamp: datetime | None = None
+
+
+class _ExecCredential(msgspec.Struct, rename="camel"):
+    api_version: str = ""
+    status: _ExecStatus | None = None
+
+
+def _convert_expiry(timestamp: datetime | None) -> float:
+    """Go writes the year 1 for an unset time."""
+    return math.inf if timestamp is None or timestamp.year == 1 else timestamp.timestamp()
 
 
 class CredentialPlugin:
@@ -101,22 +120,21 @@ class CredentialPlugin:
             raise self._build_error(f"failed with exit code {error.returncode}") from error
 
     def _parse_output(self, output: bytes) -> Credentials:
-        from orchestrator.api.codec import yamltext
+        from orchestrator.api.codec.answers import AnswerError, decode_object
 
         try:
-            response = json.loads(output) if output.lstrip().startswith(b"{") else yamltext.parse(output)
-            api_version, status = response["apiVersion"], response["status"]
-            timestamp = status.get("expirationTimestamp")
-            credentials = Credentials(
-                (status.get("token") or "").strip(),
-                (status.get("clientCertificateData") or "").encode(),
-                (status.get("clientKeyData") or "").encode(),
-                datetime.fromisoformat(timestamp).timestamp() if timestamp else math.inf,
-            )
-        except ValueError, LookupError, TypeError, AttributeError:
-            raise self._build_error("did not print a valid ExecCredential") from None
-        if api_version != self._api_version:
-            raise self._build_error(f"printed the apiVersion {api_version!r} instead of {self._api_version!r}")
+            response = decode_object(output, _ExecCredential, str(self._api_version), "ExecCredential")
+        except AnswerError as error:
+            raise self._build_error(f"did not print a valid ExecCredential: {error}") from None
+        if response.api_version != self._api_version:
+            raise self._build_error(f"printed the apiVersion {response.api_version!r} instead of {self._api_version!r}")
+        status = response.status or _ExecStatus()
+        credentials = Credentials(
+            status.token.strip(),
+            status.client_certificate_data.encode(),
+            status.client_key_data.encode(),
+            _convert_expiry(status.expiration_timestamp),
+        )
         if bool(credentials.certificate) != bool(credentials.key) or not (credentials.token or credentials.key):
             raise self._build_error("printed neither a token nor a certificate with its key")
         return credentials

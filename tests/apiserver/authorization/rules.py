@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from orchestrator.apiserver.authorization.authorizer import add_field_selector
+from orchestrator.apiserver.authorization.authorizer import add_selectors
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 
 
@@ -20,4 +20,4 @@ def parse_request(text):
     target, _, subresource = target.partition("/")
     resource, _, group = target.partition(".")
     namespace, _, name = title.rpartition("/")
-    return add_field_selector(RequestAttributes(verb, group, "v1", resource, subresource, namespace, name), selector)
+    return add_selectors(RequestAttributes(verb, group, "v1", resource, subresource, namespace, name), selector, "")

@@ -2,7 +2,7 @@
 
 from orchestrator.api.admission.expressions import AccessDecider
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.authorization.authorizer import Authorizer, parse_field_terms, restrict_to_selectors
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.authorization.write_checks import decide_during_write
 from orchestrator.apiserver.writes.write import Write
@@ -19,6 +19,8 @@ def make_access_checker(authorizer: Authorizer, write: Write) -> AccessDecider:
         account = access_check.get("serviceAccount")
         identity = _build_account_identity(account) if account else write.call.identity
         attributes = RequestAttributes(**{name: access_check.get(name, "") for name in FIELDS})
+        terms = parse_field_terms(access_check.get("fieldSelector", ""))
+        attributes = restrict_to_selectors(attributes, terms, access_check.get("labelSelector", ""))
         return decide_during_write(authorizer, write, identity, attributes)
 
     return decide

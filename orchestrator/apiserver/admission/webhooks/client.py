@@ -9,6 +9,7 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
 
 from actors import Clock
 from orchestrator.apimachinery import errors
@@ -17,6 +18,7 @@ from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddress
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
+from orchestrator.apiserver.outbound import MAX_REDIRECTS, find_local_redirect
 from orchestrator.http.environment_proxy import find_proxy
 from orchestrator.pki.client_context import create_client_context
 from orchestrator.pki.self_issued import trust_self_issued
@@ -122,16 +124,24 @@ class WebhookClient:
 
 
 async def _post_and_read(session: aiohttp.ClientSession, url: str, body: bytes, options: dict[str, Any]) -> bytes:
-    data = body if len(body) <= MAX_PLAIN_BYTES else io.BytesIO(body)
-    async with session.post(url, data=data, allow_redirects=False, **options) as response:
-        content = bytearray()
-        async for chunk in response.content.iter_any():
-            content += chunk
-            if len(content) > MAX_RESPONSE_BYTES:
-                raise CallFailed(f"the response has more than {MAX_RESPONSE_BYTES} bytes")
-        if not 200 <= response.status <= 206:
-            raise CallFailed(describe_http_error(response.status, bytes(content)))
-        return bytes(content)
+    for _ in range(MAX_REDIRECTS + 1):
+        data = body if len(body) <= MAX_PLAIN_BYTES else io.BytesIO(body)
+        async with session.post(url, data=data, allow_redirects=False, **options) as response:
+            content = bytearray()
+            async for chunk in response.content.iter_any():
+                content += chunk
+                if len(content) > MAX_RESPONSE_BYTES:
+                    raise CallFailed(f"the response has more than {MAX_RESPONSE_BYTES} bytes")
+        if 200 <= response.status <= 206:
+            return bytes(content)
+        # A webhook behind a Service knows the name in the Host header, and not the address in ``url``.
+        address = urlsplit(url)
+        named_url = address._replace(netloc=response.request_info.headers["Host"]).geturl()
+        moved = find_local_redirect(named_url, response.status, response.headers.get("Location", ""))
+        if moved is None:
+            break
+        url = urlsplit(moved)._replace(netloc=address.netloc).geturl()
+    raise CallFailed(describe_http_error(response.status, bytes(content)))
 
 
 def describe_http_error(code: int, body: bytes) -> str:

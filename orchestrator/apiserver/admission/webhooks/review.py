@@ -1,15 +1,15 @@
 """Encodes the ``AdmissionReview`` request to a webhook, and parses its response. Pure."""
 
-import base64
-import binascii
 from typing import Any
 
 import msgspec
 import orjson
 
+from orchestrator.api.codec.answers import Answer, AnswerError, decode_object, format_kind
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
+from orchestrator.apiserver.answer_types import ApiStruct, Status, UserInfo
 
 INVALID = "received invalid webhook response: "
 
@@ -25,23 +25,50 @@ class AdmissionResponse(msgspec.Struct, frozen=True):
     annotations: dict[str, str] = {}
 
 
-class _Response(msgspec.Struct):
+class _GroupVersionKind(ApiStruct, frozen=True):
+    group: str = ""
+    version: str = ""
+    kind: str = ""
+
+
+class _GroupVersionResource(ApiStruct, frozen=True):
+    group: str = ""
+    version: str = ""
+    resource: str = ""
+
+
+class _Request(ApiStruct, frozen=True):
+    """The request, which many webhooks send back."""
+
+    uid: str = ""
+    kind: _GroupVersionKind | None = None
+    resource: _GroupVersionResource | None = None
+    sub_resource: str = ""
+    request_kind: _GroupVersionKind | None = None
+    request_resource: _GroupVersionResource | None = None
+    request_sub_resource: str = ""
+    name: str = ""
+    namespace: str = ""
+    operation: str = ""
+    user_info: UserInfo | None = None
+    dry_run: bool = False
+
+
+class _Response(ApiStruct, frozen=True):
     uid: str = ""
     allowed: bool = False
-    status: dict[str, Any] | None = None
-    patch: str | None = None
-    patchType: str | None = None
-    auditAnnotations: dict[str, str] | None = None
-    warnings: list[str] | None = None
+    status: Status | None = None
+    patch: bytes = b""
+    patch_type: str | None = None
+    audit_annotations: dict[str, str] = {}
+    warnings: list[str] = []
 
 
-class _Review(msgspec.Struct):
-    apiVersion: str = ""
+class _Review(ApiStruct, frozen=True):
+    api_version: str = ""
     kind: str = ""
+    request: _Request | None = None
     response: _Response | None = None
-
-
-_decode = msgspec.json.Decoder(_Review).decode
 
 
 def encode_review_request(version: str, uid: str, request: Object, new: Any, old: Any) -> bytes:
@@ -54,56 +81,37 @@ def encode_review_request(version: str, uid: str, request: Object, new: Any, old
 
 def parse_review_response(body: bytes, version: str, uid: str, *, mutating: bool) -> AdmissionResponse:
     """Parse a webhook's response. Raises ``CallFailed`` if it is not a valid AdmissionReview for the request."""
+    expected = f"admission.k8s.io/{version}", "AdmissionReview"
     try:
-        review = _decode(body)
-    except (msgspec.DecodeError, msgspec.ValidationError) as error:
-        raise CallFailed(f"failed to call webhook: couldn't get version/kind; json parse error: {error}") from error
+        review = decode_object(body, _Review, *expected)
+    except AnswerError as error:
+        raise CallFailed(f"failed to call webhook: {error}") from error
     response = review.response
     if response is None:
         raise CallFailed(f"{INVALID}webhook response was absent")
     strict = version == "v1"
     if strict and response.uid != uid:
         raise CallFailed(f"{INVALID}expected response.uid={quote(uid)}, got {quote(response.uid)}")
-    _check_kind(review, version, strict=strict)
+    if strict and (actual := (review.api_version, review.kind)) != expected:
+        raise CallFailed(f"{INVALID}expected webhook response of {format_kind(*expected)}, got {format_kind(*actual)}")
     patch = None
     if mutating:
         patch = _decode_patch(response, strict=strict)
     elif strict:
         _check_unpatched(response)
-    return AdmissionResponse(
-        response.allowed,
-        patch,
-        response.status,
-        tuple(response.warnings or ()),
-        response.auditAnnotations or {},
-    )
-
-
-def _check_kind(review: _Review, version: str, *, strict: bool) -> None:
-    """Check the apiVersion and kind of a response. Unless ``strict``, both may be absent, as in the first version of
-    the protocol."""
-    expected = f"admission.k8s.io/{version}", "AdmissionReview"
-    actual = review.apiVersion, review.kind
-    if actual == expected or (not strict and actual == ("", "")):
-        return
-    raise CallFailed(
-        f"{INVALID}expected webhook response of {_format_group_version_kind(*expected)}, "
-        f"got {_format_group_version_kind(*actual)}"
-    )
-
-
-def _format_group_version_kind(api_version: str, kind: str) -> str:
-    return f"{api_version if '/' in api_version else '/' + api_version}, Kind={kind}"
+    status = None if response.status is None else msgspec.to_builtins(response.status)
+    return AdmissionResponse(response.allowed, patch, status, tuple(response.warnings), response.audit_annotations)
 
 
 def _check_unpatched(response: _Response) -> None:
-    for name in ("patch", "patchType"):
-        if getattr(response, name):
-            raise CallFailed(f"{INVALID}validating webhook may not return response.{name}")
+    if response.patch or response.patch_type is not None:
+        raise CallFailed(
+            f"{INVALID}validating webhook may not return response.{'patch' if response.patch else 'patchType'}"
+        )
 
 
 def _decode_patch(response: _Response, *, strict: bool) -> Any:
-    patch, kind = response.patch, response.patchType
+    patch, kind = response.patch, response.patch_type
     if strict and patch and kind is None:
         raise CallFailed(f"{INVALID}webhook returned response.patch but not response.patchType")
     if strict and not patch and kind is not None:
@@ -112,13 +120,10 @@ def _decode_patch(response: _Response, *, strict: bool) -> Any:
         raise CallFailed(f'{INVALID}webhook returned invalid response.patchType of ""')
     if not patch or not response.allowed:  # An unusable patch must not turn a denial into an ignorable failure.
         return None
-    if kind not in (None, "JSONPatch"):
-        raise CallFailed(f"unsupported patch type {quote(kind)}")
     try:
-        operations = orjson.loads(base64.b64decode(patch, validate=True))
-    except (binascii.Error, orjson.JSONDecodeError) as error:
-        raise CallFailed(f"{INVALID}response.patch is no JSON in base64: {error}") from error
-    is_list = isinstance(operations, list) and all(isinstance(operation, dict) for operation in operations)
-    if operations is not None and not is_list:
-        raise CallFailed("received undecodable patch in webhook response: expected a list of operations")
+        operations = Answer(patch).decode(list[dict[str, Any]])
+    except AnswerError as error:
+        raise CallFailed(f"received undecodable patch in webhook response: {error}") from error
+    if strict and operations and kind != "JSONPatch":
+        raise CallFailed(f"unsupported patch type {quote(kind or '')}")
     return operations
