@@ -14,7 +14,7 @@ from urllib.parse import unquote, urlsplit
 
 import hpack
 
-from orchestrator.http.http2.errors import REFUSED_STREAM
+from orchestrator.http.http2.errors import CANCEL, REFUSED_STREAM
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = 0, 1, 3, 4, 6, 7, 8, 9
@@ -56,6 +56,8 @@ class GrpcCall:
     notify: Callable[[], None]
     """Called at the end of the call, and for all data of a streaming call."""
     is_streaming: bool = False
+    stays_open: bool = False
+    """Whether the request's side of the stream stays open. Unless the call is streaming, one response ends it."""
     stream: int = 0
     window_change: int = 0
     """The send window minus the server's initial window, which can change during the call."""
@@ -123,8 +125,14 @@ class GrpcConnection(asyncio.Protocol):
         self._headers_end_stream = False
         self._output: list[bytes] = []
 
-    async def call_all(self, method: str, requests: Sequence[bytes], token: str, seconds: float) -> list[GrpcCall]:
-        """Make concurrent unary calls, and return them when all have ended. A timeout closes the connection."""
+    async def call_all(
+        self, method: str, requests: Sequence[bytes], token: str, seconds: float, *, stays_open: bool = False
+    ) -> list[GrpcCall]:
+        """Make concurrent unary calls, and return them when all have ended. A timeout closes the connection.
+
+        ``stays_open`` is for one exchange of a streaming method, whose server may take the end of the requests for a
+        cancellation.
+        """
         finished, remaining = asyncio.Event(), len(requests)
 
         def count_ended_call() -> None:
@@ -136,7 +144,10 @@ class GrpcConnection(asyncio.Protocol):
 
         assert requests
         timer = asyncio.get_running_loop().call_later(seconds, self.close, f"no response within {seconds:g} s")
-        calls = [GrpcCall(method, token, _prefix_message(request), count_ended_call) for request in requests]
+        calls = [
+            GrpcCall(method, token, _prefix_message(request), count_ended_call, stays_open=stays_open)
+            for request in requests
+        ]
         self._unsent_calls += calls
         self._send_calls()
         await finished.wait()
@@ -150,7 +161,7 @@ class GrpcConnection(asyncio.Protocol):
         ``on_data`` is called when only a part of a response has arrived.
         """
         changed, buffer = asyncio.Event(), bytearray()
-        call = GrpcCall(method, token, _prefix_message(request), changed.set, is_streaming=True)
+        call = GrpcCall(method, token, _prefix_message(request), changed.set, is_streaming=True, stays_open=True)
         self._unsent_calls.append(call)
         self._send_calls()
         while call.status is None or call.received:
@@ -254,7 +265,7 @@ class GrpcConnection(asyncio.Protocol):
             chunk, call.unsent = call.unsent[:size], call.unsent[size:]
             self._send_window -= size
             call.window_change -= size
-            self._queue_frame(DATA, 0 if call.unsent or call.is_streaming else END_STREAM, call.stream, chunk)
+            self._queue_frame(DATA, 0 if call.unsent or call.stays_open else END_STREAM, call.stream, chunk)
         return True
 
     def _queue_frame(self, kind: int, flags: int, stream: int, payload: bytes) -> None:
@@ -288,6 +299,9 @@ class GrpcConnection(asyncio.Protocol):
             self._end_call(call, UNAVAILABLE, f"{NOT_GRPC}: the response has no gRPC status")
         elif call.is_streaming:
             call.notify()
+        elif call.stays_open and _take_messages(call.received.copy()):
+            self._queue_frame(RST_STREAM, 0, call.stream, CANCEL.to_bytes(4))
+            self._end_call(call, OK, "")
         else:
             self._acknowledge_data(call, len(payload))
 

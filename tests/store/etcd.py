@@ -58,6 +58,22 @@ def run_etcd_cluster(folders: list[Path], *options: str) -> Iterator[dict[str, s
             process.wait()
 
 
+@contextmanager
+def run_etcd_proxy(url: str, folder: Path) -> Iterator[str]:
+    """Run etcd's ``grpc-proxy`` in front of the etcd at ``url``, and yield its URL."""
+    address = f"127.0.0.1:{find_free_ports(1)[0]}"
+    command = [find_etcd_binary(), "grpc-proxy", "start", "--endpoints", url, "--data-dir", str(folder)]
+    command += ["--listen-addr", address, "--advertise-client-url", address]
+    with open(folder.with_suffix(".log"), "wb") as log:
+        process = subprocess.Popen(command, stdout=log, stderr=log)
+    try:
+        _wait_until_healthy(process, f"http://{address}")
+        yield f"http://{address}"
+    finally:
+        process.kill()
+        process.wait()
+
+
 def _wait_until_healthy(process: subprocess.Popen[bytes], url: str) -> None:
     deadline = time.monotonic() + START_SECONDS
     while time.monotonic() < deadline and process.poll() is None:

@@ -1,7 +1,7 @@
 """How an exchange by HTTP/2 fails."""
 
-REFUSED_STREAM = 7
-"""REFUSED_STREAM of RFC 9113, section 7."""
+REFUSED_STREAM, CANCEL = 7, 8
+"""Error codes of RFC 9113, section 7."""
 
 
 class NotHttp2(ConnectionError):

@@ -38,6 +38,23 @@ TOKEN_ERRORS = ("etcdserver: invalid auth token", "etcdserver: revision of auth 
 """The errors for a token that has expired, or that was issued before a restart of etcd or a change of its users."""
 ENDPOINT_ERRORS = ("etcdserver: rpc not supported for learner", "etcdserver: not capable")
 """The errors with which a member refuses a call that another member would serve. Their codes vary between versions."""
+TOO_LARGE = "etcdserver: request is too large"
+REFUSALS = frozenset(
+    (
+        *(COMPACTED, FUTURE_REVISION, PERMISSION_DENIED, NO_SPACE, NO_LEASE, LEASE_EXISTS, TOO_LARGE),
+        *TOKEN_ERRORS,
+        *ENDPOINT_ERRORS,
+        "etcdserver: too many operations in txn request",
+        "etcdserver: duplicate key given in txn request",
+        "etcdserver: too many requests",
+        "etcdserver: too large lease TTL",
+        "etcdserver: key is not provided",
+        "etcdserver: user name is empty",
+        "etcdserver: authentication is not enabled",
+        "etcdserver: authentication failed, invalid user ID or password",
+    )
+)
+"""The messages that prove that a call had no effect. etcd's ``grpc-proxy`` replaces their codes with Unknown."""
 GRPC_REMEDY = "name etcd's own client port, or a proxy that forwards gRPC; the JSON gateway is not enough"
 ALL_KEYS = {"key": b"\0", "range_end": b"\0"}
 
@@ -158,7 +175,7 @@ class EtcdClient:
                     self._connection = await self._connect(switches)
         self._check_endpoint(switches)
         request = encode_message(method.request, body, self.revision_offset)
-        [call] = await self._connection.call_all(method.path, [request], token, seconds)
+        [call] = await self._connection.call_all(method.path, [request], token, seconds, stays_open=method.is_stream)
         if call.status == OK:
             return decode_response(method.response, call.response, self.revision_offset)
         if call.status == NOT_PROCESSED or call.reason in ENDPOINT_ERRORS:
@@ -262,14 +279,14 @@ def explain_refusal(error: Exception) -> str:
 
 
 def _has_no_effect(call: GrpcCall) -> bool:
-    return call.status in REFUSAL_CODES or call.reason in TOKEN_ERRORS or call.reason in ENDPOINT_ERRORS
+    return call.status in REFUSAL_CODES or call.reason in REFUSALS
 
 
 def _check_watch_response(response: WatchResponse) -> WatchResponse:
-    if not response.canceled:
-        return response
     if response.compact_revision:
         raise EtcdCompacted(response.compact_revision)
+    if not response.canceled:
+        return response
     raise EtcdUnavailable(f"etcd ended the watch: {response.cancel_reason}")
 
 

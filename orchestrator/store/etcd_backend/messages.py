@@ -22,6 +22,7 @@ class Method(NamedTuple):
     path: str
     request: Schema
     response: Schema
+    is_stream: bool = False
 
 
 _HEADER = 1, Schema(member_id=(2, UINT), revision=(3, REVISION))
@@ -85,7 +86,7 @@ WATCH = Method(
 )
 LEASE_GRANT = Method("/etcdserverpb.Lease/LeaseGrant", Schema(TTL=(1, INT), ID=(2, INT)), _LEASE_RESPONSE)
 LEASE_REVOKE = Method("/etcdserverpb.Lease/LeaseRevoke", _LEASE, Schema(header=_HEADER))
-LEASE_KEEP_ALIVE = Method("/etcdserverpb.Lease/LeaseKeepAlive", _LEASE, _LEASE_RESPONSE)
+LEASE_KEEP_ALIVE = Method("/etcdserverpb.Lease/LeaseKeepAlive", _LEASE, _LEASE_RESPONSE, is_stream=True)
 LEASE_TIME_TO_LIVE = Method("/etcdserverpb.Lease/LeaseTimeToLive", _LEASE, Schema(TTL=(3, INT), grantedTTL=(4, INT)))
 LEASE_LEASES = Method("/etcdserverpb.Lease/LeaseLeases", Schema(), Schema(leases=(2, [_LEASE])))
 STATUS = Method("/etcdserverpb.Maintenance/Status", Schema(), _STATUS_RESPONSE)

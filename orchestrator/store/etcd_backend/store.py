@@ -24,6 +24,7 @@ from orchestrator.store.etcd_backend.client import (
     LEASE_EXISTS,
     NO_LEASE,
     PERMISSION_DENIED,
+    TOO_LARGE,
     EtcdClient,
     EtcdOutcomeUnknown,
     EtcdRefused,
@@ -523,7 +524,10 @@ async def _translate_errors[T](work: Awaitable[T]) -> T:
         raise Refused(error_code_for(error.refusal), str(error), (error.requested, error.limit)) from None
     except EtcdRefused as error:
         codes = {COMPACTED: "compacted", NO_LEASE: "lease", LEASE_EXISTS: "lease exists"}
-        raise Refused(codes.get(error.message, "invalid"), error.message) from None
+        is_too_large = error.message == TOO_LARGE or "message larger than max" in error.message  # gRPC's own limit
+        raise Refused(
+            codes.get(error.message, "invalid"), error.message, "too large" if is_too_large else None
+        ) from None
     except EtcdUnavailable as error:
         raise Refused("unavailable", str(error)) from None
     except EtcdOutcomeUnknown as error:
