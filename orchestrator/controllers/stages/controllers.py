@@ -49,6 +49,8 @@ class StageController(Controller):
         self._address = address
         self._lifecycle: StageLifecycle | None = None
         self._pending_stages: dict[str, PendingStage] = {}
+        self._failed_stages: set[str] = set()
+        """The Stages whose failing selector has been reported."""
         self._current_view: View | None = None
         """The object for which templates are rendered."""
 
@@ -74,6 +76,7 @@ class StageController(Controller):
                 if self.is_eligible(view)
                 else None
             )
+            self._report_failed_selectors(self._lifecycle.failures)
             if next_stage is None:
                 self._pending_stages.pop(key, None)
                 return await self.on_no_stage_selected(key, view)
@@ -84,6 +87,12 @@ class StageController(Controller):
         if pending.due_at > now:
             return requeue_after(pending.due_at - now)
         return await self._apply_stage(key, view, pending.stage)
+
+    def _report_failed_selectors(self, failures: Mapping[str, str]) -> None:
+        for name in sorted(failures.keys() - self._failed_stages):
+            self._failed_stages.add(name)
+            if (stage := self.cache(STAGES).get_key(name)) is not None:
+                self.event(STAGES, stage, "SelectorFailed", failures[name], warning=True)
 
     def is_eligible(self, view: View) -> bool:
         """Whether Stages may change the object."""
@@ -123,8 +132,9 @@ class StageController(Controller):
                     stages.append(stage)
             except StageError as error:
                 self.event(STAGES, view, "InvalidStage", str(error), warning=True)
-        self._lifecycle = StageLifecycle(stages) if stages else None
+        self._lifecycle = StageLifecycle(stages, self.kind.kind) if stages else None
         self._pending_stages.clear()
+        self._failed_stages.clear()
         self.on_stages_changed(self._lifecycle)
         for view in self.cache(self.kind).list():
             self.queue.add(view.key, ())

@@ -19,9 +19,13 @@ class NextStage(NamedTuple):
 class StageLifecycle:
     """The Stages of one kind. All expressions have passed ``queries.validate_expression``."""
 
-    def __init__(self, stages: Sequence[Stage]) -> None:
+    def __init__(self, stages: Sequence[Stage], kind: str) -> None:
         self._stages = stages
-        self._queries = StageQueries({expression for stage in stages for expression in list_stage_expressions(stage)})
+        self._queries = StageQueries(
+            {expression for stage in stages for expression in list_stage_expressions(stage)}, kind
+        )
+        self.failures: dict[str, str] = {}
+        """The first error of a CEL selector, by the name of its Stage."""
 
     def has_matching_stage(self, obj: Object) -> bool:
         """Whether a Stage matches the object."""
@@ -45,11 +49,17 @@ class StageLifecycle:
             if _contains_all(labels, stage.labels) and _contains_all(annotations, stage.annotations)
         ]
         results = self._queries.evaluate(obj) if stages else {}
-        return [
-            stage
-            for stage in stages
-            if all(_is_requirement_met(requirement, results) for requirement in stage.requirements)
-        ], results
+        return [stage for stage in stages if self._meets_requirements(stage, results)], results
+
+    def _meets_requirements(self, stage: Stage, results: QueryResults) -> bool:
+        unmet = [
+            requirement.expression
+            for requirement in stage.requirements
+            if not _is_requirement_met(requirement, results)
+        ]
+        if unmet and all(expression.language == "cel" and results[expression] is None for expression in unmet):
+            self.failures.setdefault(stage.name, f"{unmet[0].text}: {self._queries.errors[unmet[0]]}")
+        return not unmet
 
 
 def list_stage_expressions(stage: Stage) -> list[StageExpression]:

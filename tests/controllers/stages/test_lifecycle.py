@@ -31,7 +31,7 @@ def stage(name: str = "one", **spec: Any) -> Any:
 
 
 def selector_matches_pod(**selector: Any) -> bool:
-    return StageLifecycle([stage(selector=selector)]).has_matching_stage(POD)
+    return StageLifecycle([stage(selector=selector)], "Pod").has_matching_stage(POD)
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_labels_annotations_and_cel_select_objects() -> None:
 
 
 def chosen_delay(**delay: Any) -> float:
-    choice = StageLifecycle([stage(delay=delay)]).choose_next_stage(POD, Random(1), NOW)
+    choice = StageLifecycle([stage(delay=delay)], "Pod").choose_next_stage(POD, Random(1), NOW)
     assert choice is not None
     return choice.delay_seconds
 
@@ -87,7 +87,7 @@ def test_a_delay_is_fixed_random_or_given_by_the_object() -> None:
 def test_weights_decide_among_several_stages() -> None:
     source = {"expressionFrom": ".metadata.annotations.weight"}
     stages = [stage("a", weight=1, weightFrom=source), stage("b", weight=4), stage("c")]
-    lifecycle, random = StageLifecycle(stages), Random(1)
+    lifecycle, random = StageLifecycle(stages, "Pod"), Random(1)
     counts = Counter(choice.stage.name for _ in range(500) if (choice := lifecycle.choose_next_stage(POD, random, NOW)))
     assert counts.keys() == {"a", "b"}
     assert 3 < counts["a"] / counts["b"] < 5
@@ -123,4 +123,26 @@ def test_annotations_and_booleans_are_compared_as_text() -> None:
 @pytest.mark.parametrize(("others", "chosen"), [([], "invalid"), (["valid"], "valid")])
 def test_a_stage_with_an_invalid_weight_is_the_last_choice(others, chosen) -> None:
     stages = [stage("invalid", weightFrom={"expressionFrom": ".metadata.name"}), *map(stage, others)]
-    assert StageLifecycle(stages).choose_next_stage(POD, Random(0), NOW).stage.name == chosen
+    assert StageLifecycle(stages, "Pod").choose_next_stage(POD, Random(0), NOW).stage.name == chosen
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        "!self.spec.hostNetwork && !has(self.spec.hostNetwork) && has(self.spec.priority)",
+        "self.status.reason == '' && size(self.spec.tolerations) == 0 && !('a' in self.spec.nodeSelector)",
+        "self.spec.securityContext.runAsUser == 0 && type(self.spec) == map",
+        "self.status.conditions.all(condition, condition.reason == '')",
+        "self.metadata.creationTimestamp < timestamp('2000-01-01T00:00:00Z')",
+    ],
+)
+def test_cel_reads_an_unset_field_as_its_zero_value(expression):
+    assert selector_matches_pod(matchExpressions=[{"cel": {"expression": expression}}])
+
+
+def test_a_selector_that_fails_is_remembered_with_its_error():
+    lifecycle = StageLifecycle(
+        [stage(selector={"matchExpressions": [{"cel": {"expression": "self.spec.typo"}}]})], "Pod"
+    )
+    assert not lifecycle.has_matching_stage(POD)
+    assert lifecycle.failures == {"one": "self.spec.typo: no such key: typo"}
