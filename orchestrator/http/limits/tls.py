@@ -118,6 +118,9 @@ class TlsTransport(asyncio.Transport, asyncio.Protocol):
     def can_write_eof(self) -> bool:
         return False
 
+    def is_reading(self) -> bool:
+        return not self.is_closing() and self._tcp.is_reading()
+
     def pause_reading(self) -> None:
         if not self.is_closing():
             self._tcp.pause_reading()

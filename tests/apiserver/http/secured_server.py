@@ -16,6 +16,7 @@ from orchestrator.cluster.profiling.route import build_profile_route
 from orchestrator.pki.certificates import key_pem, new_key
 from orchestrator.ui.routes import list_ui_routes
 from tests.apiserver.harness import body_of, request, start_api_server
+from tests.http.limits import transports
 from tests.http.limits.clients import ManualTime, RawClients, settle
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
@@ -76,6 +77,8 @@ async def start_secured_server(config=None, server_options=None, *, has_threads=
     epoch = int(time.time()) - clock.monotonic()
     clock.time = lambda: epoch + clock.monotonic()
     signer = TokenSigner(key_pem(new_key()), config.issuer)
+    if transports.server_tls is not None:
+        http_options["tls"] = transports.server_tls
     scheme = "https" if "tls" in http_options else "http"
     async with (
         start_api_server(config, clock=clock, tokens=signer, local=True, **(server_options or {})) as api,
@@ -90,7 +93,7 @@ async def start_secured_server(config=None, server_options=None, *, has_threads=
             connector=aiohttp.TCPConnector(force_close=scheme == "http", ssl=False),
         ) as session,
     ):
-        with RawClients(port) as clients:
+        with RawClients(port, has_tls=transports.server_tls is not None) as clients:
             yield SecuredServer(
                 api=api, session=session, clients=clients, time=manual_time, config=config, signer=signer
             )

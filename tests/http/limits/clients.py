@@ -4,8 +4,10 @@ import asyncio
 import resource
 import select
 import socket
+import ssl
 import time
 from contextlib import suppress
+from functools import cache
 
 import pytest
 
@@ -77,13 +79,16 @@ class RawClient:
         """Everything that has arrived so far."""
         try:
             while chunk := self._socket.recv(1 << 20):
-                self.received += chunk
+                self._accept_data(chunk)
         except BlockingIOError:
             return self.received
         except ConnectionError:
             pass
         self._is_closed = True
         return self.received
+
+    def _accept_data(self, chunk):
+        self.received += chunk
 
     async def wait_for_response(self):
         """Wait until the response has begun and fills the buffers, without reading it."""
@@ -105,14 +110,61 @@ class RawClient:
         self._socket.close()
 
 
+class TlsClient(RawClient):
+    """Shakes hands before it first sends data, and asks for HTTP/2 if that data begins like its preface."""
+
+    def __init__(self, port, source="127.0.0.1"):
+        super().__init__(port, source)
+        self._incoming, self._outgoing, self._tls = ssl.MemoryBIO(), ssl.MemoryBIO(), None
+
+    async def send(self, data):
+        if data and self._tls is None:
+            self._tls = _create_context("h2" if data.startswith(b"PRI") else "http/1.1").wrap_bio(
+                self._incoming, self._outgoing
+            )
+            await run_until(self._continue_handshake)
+            await settle()
+            self.read()  # The server's session tickets must not look like the beginning of a response.
+        if data:
+            with suppress(ssl.SSLError):  # The server has ended the connection.
+                self._tls.write(data)
+        return await super().send(self._outgoing.read())
+
+    def _continue_handshake(self):
+        self.read()
+        with suppress(ConnectionError):
+            self._socket.send(self._outgoing.read())
+        return self._tls.version() or self._is_closed
+
+    def _accept_data(self, chunk):
+        self._incoming.write(chunk)
+
+    def read(self):
+        super().read()
+        with suppress(ssl.SSLWantReadError):
+            while self._tls and (record := self._tls.read(1 << 20)):
+                self.received += record
+            self._is_closed |= self._tls is not None
+        return self.received
+
+
+@cache
+def _create_context(protocol):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.set_alpn_protocols([protocol])
+    return context
+
+
 class RawClients(list):
     """Opens ``RawClient`` connections to one port, and closes them at the end of the ``with`` block."""
 
-    def __init__(self, port):
+    def __init__(self, port, *, has_tls=False):
         self.port = port
+        self._client_class = TlsClient if has_tls else RawClient
 
     def connect(self, source="127.0.0.1"):
-        self.append(RawClient(self.port, source))
+        self.append(self._client_class(self.port, source))
         return self[-1]
 
     def __enter__(self):

@@ -7,9 +7,9 @@ from aiohttp import web
 from h2.connection import H2Connection
 from h2.events import ResponseReceived, StreamReset
 
-from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.http.server import DualProtocolServer
-from tests.http.limits.clients import ManualTime, RawClients, run_until
+from tests.http.limits.clients import ManualTime, run_until
+from tests.http.limits.transports import listen_for_clients
 
 
 async def handle_request(request):
@@ -35,7 +35,7 @@ async def start_server(table=None):
     time, server = ManualTime(), DualProtocolServer(handle_request)
     if table is not None:
         server.connection_table = table
-    with RawClients(server.listen(await bind_sockets(host="127.0.0.1", port=0)).port) as clients:
+    with await listen_for_clients(server) as clients:
         yield time, server, clients
     await run_until(lambda: len(server.connection_table) == 0)
     await server.close(0.1)

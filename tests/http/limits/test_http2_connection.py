@@ -18,7 +18,7 @@ from orchestrator.http.http2.connection import (
 from tests.http.limits.clients import run_until
 from tests.http.limits.harness import Http2Caller, start_server
 
-pytestmark = pytest.mark.real_loop
+pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("each_transport")]
 FRAME_BYTES = 16_384
 
 

@@ -19,7 +19,7 @@ from orchestrator.http.limits.table import (
 from tests.http.limits.clients import run_until
 from tests.http.limits.harness import Http2Caller, start_server
 
-pytestmark = pytest.mark.real_loop
+pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("each_transport")]
 FRAME = bytes(16_384)
 
 

@@ -10,7 +10,6 @@ from h2.settings import SettingCodes
 from orchestrator.http.http2.connection import MAX_STREAMS
 from orchestrator.http.http2.usage import MAX_ADDRESS_STREAMS, MAX_ADDRESS_UNREAD_BYTES, AddressUsage
 from orchestrator.http.limits.connections import ConnectionTable
-from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, STALL_SECONDS
 from orchestrator.http.limits.web_server import (
     LARGE_HEAD_BYTES,
@@ -21,10 +20,11 @@ from orchestrator.http.limits.web_server import (
     LimitedWebServer,
 )
 from orchestrator.http.server import HTTP2_PREFACE
-from tests.http.limits.clients import ManualTime, RawClients, run_until, settle
+from tests.http.limits.clients import ManualTime, run_until, settle
 from tests.http.limits.harness import Http2Caller, handle_request, start_server
+from tests.http.limits.transports import listen_for_clients
 
-pytestmark = pytest.mark.real_loop
+pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("each_transport")]
 GET = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"
 
 
@@ -230,7 +230,7 @@ async def test_a_server_that_lets_streams_pause_still_cuts_an_unread_complete_re
         return web.Response(body=bytes(16 << 20))
 
     time, server = ManualTime(), LimitedWebServer(send_large_response)
-    with RawClients(server.listen(await bind_sockets(host="127.0.0.1", port=0)).port) as clients:
+    with await listen_for_clients(server) as clients:
         await clients.connect().send(GET)
         await time.advance(STALL_SECONDS - 1)
         assert len(server.connection_table) == 1
@@ -241,7 +241,7 @@ async def test_a_server_that_lets_streams_pause_still_cuts_an_unread_complete_re
 
 async def test_a_closed_server_ends_a_connection_whose_transport_cannot_be_aborted():
     server = LimitedWebServer(handle_request)
-    with RawClients(server.listen(await bind_sockets(host="127.0.0.1", port=0)).port) as clients:
+    with await listen_for_clients(server) as clients:
         client = clients.connect()
         await settle()
         [connection] = server.connections
@@ -254,7 +254,7 @@ async def test_a_closed_server_ends_a_connection_whose_transport_cannot_be_abort
 
 async def test_aborting_ends_the_connections_of_open_requests():
     server = LimitedWebServer(handle_request)
-    with RawClients(server.listen(await bind_sockets(host="127.0.0.1", port=0)).port) as clients:
+    with await listen_for_clients(server) as clients:
         client = await clients.connect().send(b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n")
         server.abort_connections()
         await settle()

@@ -19,7 +19,7 @@ from tests.apiserver.harness import config_map, request
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
 from tests.http.limits.clients import settle
 
-pytestmark = pytest.mark.real_loop
+pytestmark = [pytest.mark.real_loop, pytest.mark.usefixtures("each_transport")]
 CONTINUE = b"HTTP/1.1 100 Continue\r\n\r\n"
 JSON = {"Content-Type": "application/json"}
 

@@ -20,14 +20,14 @@ from orchestrator.apiserver.http.limits.slow_readers import (
 )
 from orchestrator.apiserver.http.watching import WatchWriter
 from orchestrator.apiserver.http.websocket_streams import MAX_IGNORED_MESSAGE_BYTES
-from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.http.limits.timeouts import STALL_SECONDS
 from orchestrator.http.limits.web_server import LimitedWebServer
 from orchestrator.http.tunnel import HijackedConnection
 from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT
 from tests.apiserver.harness import config_map
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
-from tests.http.limits.clients import ManualTime, RawClients, run_until, settle
+from tests.http.limits.clients import ManualTime, run_until, settle
+from tests.http.limits.transports import listen_for_clients
 
 MEBIBYTE = 1 << 20
 WEBSOCKET = (
@@ -97,7 +97,7 @@ async def test_stalled_logs_and_tunnels_count_against_the_budget_but_have_no_tim
 
     manual_time, server, count = ManualTime(), LimitedWebServer(send_forever), MAX_USER_UNREAD_BYTES // RELAY_BYTES
     server.blocking_observer = SlowReaderMonitor()
-    with RawClients(server.listen(await bind_sockets(host="127.0.0.1", port=0)).port) as clients:
+    with await listen_for_clients(server) as clients:
         for user in [b"bob", *[b"ann"] * count]:
             await clients.connect().send(b"GET /%s HTTP/1.1\r\nHost: a\r\n\r\n" % user)
         for seconds in (CHECK_SECONDS, CHECK_SECONDS, STALL_SECONDS):
