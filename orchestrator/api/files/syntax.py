@@ -17,6 +17,8 @@ _ENCODINGS_BY_MARK = {
 }
 _LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 """The line breaks that the YAML parser counts."""
+_EMPTY_LAST_DOCUMENTS = re.compile(r"^---(?!\S)(?:\s|#.*|^(?:---|\.\.\.)(?!\S))*+\Z", re.MULTILINE)
+"""Templates often end a file with a document marker."""
 _SUSPICIOUS_LINES = {
     r" *(- *)?\t\s*[^\s#]": "is indented with a tab; use spaces",
     r" *[\xa0\u2000-\u200b\u202f\u3000]": "is indented with a non-breaking or wide space; use ordinary spaces",
@@ -74,7 +76,7 @@ def load_yaml_document(content: bytes | str) -> Any:
     """The value of a settings file, with PyYAML's types. Raises ``FileSyntaxError``."""
     text = decode_text(content)
     try:
-        return yaml.load(text, Loader=LOADER)
+        return yaml.load(_EMPTY_LAST_DOCUMENTS.sub("", text), Loader=LOADER)
     except yaml.YAMLError as error:
         raise FileSyntaxError(describe_yaml_error(text, error)) from None
     except ValueError as error:

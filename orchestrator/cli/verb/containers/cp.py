@@ -2,14 +2,16 @@
 
 import argparse
 import asyncio
+import os
 import posixpath
 import tarfile
+from functools import partial
 from io import BytesIO
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO, NamedTuple
 
-from orchestrator.cli.errors import CommandError
+from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.remote import pods as of_pods
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
@@ -111,10 +113,26 @@ def download_from_container(executor: ContainerExecutor, source: str, target: Pa
             packed.extractall(
                 destination.parent,
                 [rename_tar_member(member, name, destination.name) for member in packed],
-                filter="data",
+                filter=partial(filter_tar_member, destination),
             )
     except (OSError, tarfile.TarError) as error:
         raise CommandError(f"cannot write {destination}: {error}") from error
+
+
+def filter_tar_member(destination: Path, member: tarfile.TarInfo, folder: str | Path) -> tarfile.TarInfo | None:
+    """Skip devices, pipes, and links that lead out of ``destination``. Raises ``FilterError`` for a path outside."""
+    root, path = Path(os.path.realpath(destination)), Path(folder, member.name)
+    if member.issym() or member.islnk():
+        target = Path(path.parent if member.issym() else folder, member.linkname)
+        if os.path.isabs(member.linkname) or not Path(os.path.realpath(target)).is_relative_to(root):
+            print_error(f"warning: skipping the link {str(path)!r} to {member.linkname!r}, which is outside the copy")
+            return None
+    elif not (member.isfile() or member.isdir()):
+        print_error(f"warning: skipping {str(path)!r}, which is not a regular file")
+        return None
+    if not Path(os.path.realpath(path)).is_relative_to(root):
+        raise tarfile.OutsideDestinationError(member, str(path))
+    return tarfile.data_filter(member, str(folder))
 
 
 def rename_tar_member(member: tarfile.TarInfo, before: str, after: str) -> tarfile.TarInfo:
