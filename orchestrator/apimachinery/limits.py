@@ -99,3 +99,8 @@ def omit_managed_fields(document: Any) -> Any:
 def is_decimal(text: str) -> bool:
     """Whether the text consists of one to ``MAX_DIGITS`` ASCII digits, so that ``int`` converts it."""
     return len(text) <= MAX_DIGITS and text.isascii() and text.isdigit()
+
+
+def is_int64(text: str) -> bool:
+    """Whether the text is a number without a sign that fits into a signed 64-bit integer, as each revision does."""
+    return is_decimal(text) and int(text) < 2**63

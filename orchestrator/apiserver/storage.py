@@ -216,6 +216,8 @@ def translate_store_error(refused: Refused) -> errors.StatusError:
     if refused.code == "future":
         requested, current = parse_error_revisions(refused)
         return errors.too_large_resource_version(requested, current)
+    if refused.detail == "too large":
+        return errors.too_large(refused.message)
     return errors.service_unavailable(f"the store refused: {refused.message}")
 
 

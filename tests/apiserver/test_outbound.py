@@ -1,6 +1,7 @@
 """Redirects and proxies in calls to external services."""
 
 import asyncio
+import json
 import ssl
 
 import pytest
@@ -30,11 +31,16 @@ async def service(tmp_path):
 async def request_with_redirect(client, service, location, body=None):
     service.answers["/moved"] = lambda _: web.Response(status=307, headers={"Location": location})
     tls = ssl.create_default_context(cadata=service.authority)
-    return await client.request_json(f"{service.url}/moved", tls, TIMEOUT_SECONDS, body)
+    return json.loads(await client.request_bytes(f"{service.url}/moved", tls, TIMEOUT_SECONDS, body))
 
 
 async def test_a_get_follows_a_redirect(client, service):
     assert await request_with_redirect(client, service, "/keys") == {"keys": []}
+
+
+async def test_a_post_follows_a_redirect_on_the_same_server(client, service):
+    await request_with_redirect(client, service, "/keys", b'{"token": "secret"}')
+    assert service.asked[-1] == ("/keys", {"token": "secret"})
 
 
 async def test_unsafe_and_endless_redirects_fail(client, service):
@@ -43,7 +49,7 @@ async def test_unsafe_and_endless_redirects_fail(client, service):
     with pytest.raises(CallError, match="more than 10 times"):
         await request_with_redirect(client, service, "/moved")
     with pytest.raises(CallError, match="answered 307"):
-        await request_with_redirect(client, service, "/keys", {"token": "secret"})
+        await request_with_redirect(client, service, "https://127.0.0.1:1/keys", b'{"token": "secret"}')
 
 
 async def test_a_call_goes_to_the_proxy_of_the_environment(client, monkeypatch):
@@ -58,5 +64,5 @@ async def test_a_call_goes_to_the_proxy_of_the_environment(client, monkeypatch):
         monkeypatch.setenv("HTTPS_PROXY", f"http://me:password@127.0.0.1:{proxy.sockets[0].getsockname()[1]}")
         monkeypatch.setenv("NO_PROXY", "other.invalid")
         with pytest.raises(CallError, match=r"keys: the proxy answered 407$"):
-            await client.request_json("https://issuer.invalid/keys", True, TIMEOUT_SECONDS)
+            await client.request_bytes("https://issuer.invalid/keys", True, TIMEOUT_SECONDS)
     assert requests == [[b"CONNECT", b"issuer.invalid:443"]]

@@ -12,5 +12,5 @@ replace that order with a chain of authorizers.
 | ``nodes/`` | the node authorizer and the admission plugin NodeRestriction |
 | ``configuration``, ``modes`` | read the configuration file, or the older list of modes |
 | ``chain`` | calls the configured authorizers in order, until one decides |
-| ``webhook`` | calls an external service, and caches its responses |
+| ``webhook``, ``access_review`` | calls an external service, and caches its responses; the format of both |
 """

@@ -83,7 +83,9 @@ async def serve_metrics(
     context = exchange.server.actor.context
     components = collect_local_metrics(context.system) if fetch_components is None else await fetch_components()
     levels = (await exchange.server.api.ask(FetchServerInfo("flows"), REQUEST_SECONDS)).body or {}
-    deprecated_apis = requests.collect_deprecated_apis(exchange.server.definitions.catalog)
+    catalog = await exchange.server.definitions.refresh_catalog()
+    requests.drop_deleted_resources(catalog)
+    deprecated_apis = requests.collect_deprecated_apis(catalog)
     families = [
         *group_samples([*requests.collect_samples(), *deprecated_apis, *list_component_samples(components)]),
         *group_samples(list_flow_control_samples(levels)),

@@ -26,7 +26,9 @@ def parse_boolean(text: str) -> bool:
 def parse_integer(text: str) -> int:
     if not is_decimal(text.removeprefix("-")):
         raise errors.bad_request(f"strconv.ParseInt: parsing {quote(text)}: invalid syntax")
-    return int(text)
+    if not -(2**63) <= (number := int(text)) < 2**63:
+        raise errors.bad_request(f"strconv.ParseInt: parsing {quote(text)}: value out of range")
+    return number
 
 
 def _parse_limit(text: str) -> int:

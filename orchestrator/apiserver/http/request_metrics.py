@@ -63,6 +63,7 @@ class RequestMetrics:
     def __init__(self) -> None:
         self._series: dict[tuple[RequestLabels, int], Histogram] = {}
         self._open_exchanges: dict[int, Exchange] = {}
+        self._pruned_generation: int | None = None
 
     async def measure_request(self, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
         """The middleware that counts a request when it ends. A stream that the client closes counts as successful."""
@@ -75,7 +76,19 @@ class RequestMetrics:
             return response
         finally:
             del self._open_exchanges[id(exchange)]
+            if len(self._series) >= MAX_SERIES:
+                self.drop_deleted_resources(exchange.server.definitions.catalog)
             self.observe(label_request(exchange), code, clock.monotonic() - started_at)
+
+    def drop_deleted_resources(self, catalog: ResourceCatalog) -> None:
+        """Forget the series of custom resources and versions that are no longer served."""
+        if self._pruned_generation != catalog.generation:
+            self._pruned_generation = catalog.generation
+            self._series = {
+                (labels, code): durations
+                for (labels, code), durations in self._series.items()
+                if not labels.resource or catalog.resource(labels.group, labels.version, labels.resource)
+            }
 
     def observe(self, labels: RequestLabels, code: int, seconds: float) -> None:
         durations = self._series.get((labels, code))

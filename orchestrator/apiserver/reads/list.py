@@ -3,7 +3,7 @@
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject
-from orchestrator.apimachinery.limits import is_decimal
+from orchestrator.apimachinery.limits import is_decimal, is_int64
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
@@ -41,7 +41,7 @@ def validate_list_options(call: Call) -> None:
     if options.send_initial_events is not None:
         raise invalid_options_error("sendInitialEvents: Forbidden: sendInitialEvents is forbidden for list")
     text, match = options.resource_version, options.resource_version_match
-    if text and not is_decimal(text):
+    if text and not is_int64(text):
         raise errors.bad_request(f"invalid resource version: {format_unparsable_version(text)}")
     message = ""
     if match and not text:
@@ -61,8 +61,9 @@ def validate_list_options(call: Call) -> None:
 
 
 def format_unparsable_version(text: str) -> str:
-    """The error text for a resourceVersion that is not a number."""
-    return f"resourceVersion: Invalid value: {quote(text)}: strconv.ParseUint: parsing {quote(text)}: invalid syntax"
+    """The error text for a resourceVersion that is not a number, or is too large."""
+    cause = "value out of range" if is_decimal(text) else "invalid syntax"
+    return f"resourceVersion: Invalid value: {quote(text)}: strconv.ParseUint: parsing {quote(text)}: {cause}"
 
 
 def invalid_options_error(message: str) -> errors.StatusError:

@@ -49,7 +49,7 @@ def decode_continue_token(token: str, prefix: str) -> PagePosition:
             "invalid continue token: continue key is not valid: server does not recognize this encoded version"
         )
     revision, start = fields.get("rv"), fields.get("start")
-    if not isinstance(revision, int) or revision == 0:
+    if not isinstance(revision, int) or revision == 0 or revision >= 2**63:
         raise errors.bad_request(
             "invalid continue token: continue key is not valid: "
             "incorrect encoded start resourceVersion (version meta.k8s.io/v1)"

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from actors import Ref, Refused
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.durations import parse_duration_with_days
+from orchestrator.apimachinery.limits import is_int64
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.authorization.authorizer import attributes_of
 from orchestrator.apiserver.call import Call
@@ -137,7 +138,7 @@ async def find_past_revision(recorder: Ref[RecorderRequest] | None, text: str, n
 
 def _parse_past_reference(text: str, now: float) -> FindHistoryPoint:
     """Parse a revision, a time or a duration ago to a query for the recorder. Raises ``StatusError``."""
-    if text.isdecimal() and len(text) <= MAX_DIGITS and int(text):
+    if is_int64(text) and int(text):
         return FindHistoryPoint(revision=int(text))
     try:
         timestamp = (
@@ -147,4 +148,4 @@ def _parse_past_reference(text: str, now: float) -> FindHistoryPoint:
         raise errors.bad_request(f"{EXPECTED}; found {text!r}") from None
     if timestamp > now:
         raise errors.bad_request(f"{text} is in the future")
-    return FindHistoryPoint(at=round(timestamp * 1000))
+    return FindHistoryPoint(at=round(max(timestamp, 0.001) * 1000))

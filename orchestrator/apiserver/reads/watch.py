@@ -11,7 +11,7 @@ import msgspec
 
 from actors import Ref, temporary
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.limits import is_decimal
+from orchestrator.apimachinery.limits import is_int64
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.reads.filtering import FilteredWatch
@@ -42,7 +42,7 @@ async def start_watch(storage: StoreClient, spawn: Spawn, call: Call) -> Respons
             selectors.resource, selectors.labels, selectors.fields, call.name, selectors.indexed
         )
     version = call.options.resource_version
-    if version and not is_decimal(version):
+    if version and not is_int64(version):
         raise errors.bad_request(format_unparsable_version(version))
     if starts_with_current_state(call.options):
         return await _watch_with_initial_state(storage, spawn, call, selectors)

@@ -3,12 +3,15 @@
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part
+from orchestrator.apimachinery.field import Path, too_long
 from orchestrator.apimachinery.limits import MAX_BYTES, MAX_VALUES, measure_document, omit_managed_fields
+from orchestrator.apimachinery.quoting import shorten_quotation
 from orchestrator.apiserver.objects import extract_indexed_fields, rules_of
 from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.apiserver.writes.equality import is_equal_ignoring_times
 from orchestrator.apiserver.writes.write import Write, diff_parts
 from orchestrator.client.protocol import PatchType
+from orchestrator.store.proposals import MAX_KEY_BYTES
 from orchestrator.store.protocol import Change, Value
 
 
@@ -25,6 +28,7 @@ def set_store_change(write: Write) -> None:
             raise errors.already_exists(
                 resource.group, resource.plural, stored["name"], is_terminating="deletionTimestamp" in stored
             )
+        _check_key_length(write, new["metadata"]["name"])
         write.result = _fit_size_limits(write, encode(new))
         write.change = Change(write.key, write.result.parts(), 0, extract_indexed_fields(stored_resource, new))
         if version and _is_revision(version):  # A dry run returns the revision that the client has sent.
@@ -38,6 +42,13 @@ def set_store_change(write: Write) -> None:
         write.result = encoded = _fit_size_limits(write, _encode_reusing_spec(new, old, current))
         fields = _compute_indexed_fields(write, stored_resource, new)
         write.change = Change(current.key, diff_parts(encoded, current), current.mod_revision, fields)
+
+
+def _check_key_length(write: Write, name: str) -> None:
+    """Some kinds, such as roles, have no limit of their own for names."""
+    if (excess := len(write.key) - MAX_KEY_BYTES) > 0:
+        too_long_name = too_long(Path("metadata").child("name"), len(name) - excess)
+        raise errors.invalid(write.resource.group, write.resource.kind, shorten_quotation(name), [too_long_name])
 
 
 def _fit_size_limits(write: Write, encoded: EncodedObject) -> EncodedObject:

@@ -1,6 +1,7 @@
 """Tokens of an OpenID Connect issuer, which runs on a loopback port."""
 
 import hashlib
+import json
 import time
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -185,10 +186,10 @@ async def test_a_token_with_distributed_groups_is_refused(issuer, tmp_path):
 @pytest.mark.parametrize(("url", "is_accepted"), [(GOOGLE, True), ("https://login.example.com", False)])
 async def test_only_google_may_omit_the_scheme_of_its_issuer(issuer, tmp_path, url, is_accepted):
     async def answer_locally(*_):
-        return {"issuer": url, **issuer.answers["/keys"](None)}
+        return json.dumps({"issuer": url, **issuer.answers["/keys"](None)}).encode()
 
     [config] = config_with_issuer(issuer, tmp_path).authentication.jwt
     config = msgspec.structs.replace(config, issuer=msgspec.structs.replace(config.issuer, url=url))
-    reader = JwtIssuer(config, SimpleNamespace(request_json=answer_locally), LoopClock())
+    reader = JwtIssuer(config, SimpleNamespace(request_bytes=answer_locally), LoopClock())
     identity = await reader.authenticate(sign_token(issuer, iss=url.removeprefix("https://")))
     assert (identity is not None) == is_accepted
