@@ -105,6 +105,19 @@ def test_a_failing_plugin_is_explained(command, message):
         CredentialPlugin(settings, {}, "f", {}).fetch_credentials()
 
 
+def test_null_and_the_zero_time_of_a_plugin_are_unset(tmp_path):
+    status = {"token": "a", "clientKeyData": None, "expirationTimestamp": "0001-01-01T00:00:00Z"}
+    plugin = CredentialPlugin(write_plugin_output(tmp_path / "output", **status), {}, "f", {})
+    assert plugin.fetch_credentials() == ("a", b"", b"", float("inf"))
+
+
+@pytest.mark.parametrize("end", ["---", "---\r\n", "--- # end\n\n# a comment\n---\n...\n"])
+def test_empty_documents_at_the_end_are_ignored(tmp_path, end):
+    document = json.dumps(build_document({"server": "https://example.com"}, {"token": "a"}))
+    (tmp_path / "config").write_text(f"---\n{document}\n{end}")
+    assert load_kubeconfig(tmp_path / "config", environment={}).server == "https://example.com"
+
+
 class TunnelHandler(socketserver.StreamRequestHandler):
     """An HTTP and SOCKS5 proxy that connects every host name to the loopback address."""
 

@@ -5,7 +5,7 @@ from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.store import Store
 from tests.store.etcd import run_etcd, run_etcd_proxy
-from tests.store.grpc_bridge import run_bridge
+from tests.store.grpc_bridge import GATEWAY_URLS, run_bridge
 
 
 @pytest.fixture
@@ -15,8 +15,9 @@ def etcd_url(tmp_path):
 
 
 @pytest.fixture
-def proxy_url(etcd_url, tmp_path):
+def proxy_url(etcd_url, tmp_path, monkeypatch):
     with run_etcd_proxy(etcd_url, tmp_path / "proxy") as url:
+        monkeypatch.setitem(GATEWAY_URLS, url, etcd_url)
         yield url
 
 

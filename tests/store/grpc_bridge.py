@@ -31,7 +31,7 @@ GATEWAY_PATHS = {
     messages.AUTHENTICATE: "auth/authenticate",
 }
 GATEWAY_URLS = {}
-"""The gateway behind each running bridge."""
+"""The gateway behind each running bridge or proxy."""
 
 
 class BytesCodec(CodecBase):

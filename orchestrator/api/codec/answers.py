@@ -60,8 +60,11 @@ def decode_object[T](content: bytes, struct: type[T], api_version: str, kind: st
     """Decode an API object from JSON or YAML. It may omit ``api_version`` and ``kind``. Raises ``AnswerError``."""
     if not content:
         raise AnswerError("the response is empty")
-    answer = Answer(content if content.lstrip().startswith(b"{") else _convert_yaml(content))
-    meta, group = answer.decode(_TypeMeta), api_version.partition("/")[0]
+    try:
+        answer = Answer(content if content.lstrip().startswith(b"{") else _convert_yaml(content))
+        meta, group = answer.decode(_TypeMeta), api_version.partition("/")[0]
+    except AnswerError as error:
+        raise AnswerError(f"couldn't get version/kind; json parse error: {error}") from None
     if meta.api_version not in ("", "/", f"{group}/", api_version) or meta.kind not in ("", kind):
         expected, found = format_kind(api_version, kind), format_kind(meta.api_version, meta.kind)
         raise AnswerError(f"expected {expected}, got {found}")

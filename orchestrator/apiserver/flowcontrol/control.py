@@ -148,6 +148,10 @@ class FlowControl:
             if not _has_condition(obj, condition):
                 self.write_status(schema.name, {"conditions": [condition]})
         self._schemas = sorted(schemas, key=lambda schema: (schema.precedence, schema.name))
+        assignments = {(schema.level, schema.name) for schema in schemas}
+        for level in self.levels.by_name.values():
+            for name in [name for name in level.counts_by_schema if (level.name, name) not in assignments]:
+                del level.counts_by_schema[name]  # Open requests still have the counts, but nobody reports them.
 
 
 def build_dangling_condition(level: str, *, exists: bool) -> Object:

@@ -54,10 +54,11 @@ async def test_a_token_names_user_and_groups(issuer: ExternalService, tmp_path: 
     ("claims", "why"),
     [
         ({"aud": "other"}, "expected audience in ['podium'] got other"),
-        ({"aud": [{}, 7]}, "expected audience"),
+        ({"aud": [{}, "podium"]}, "expected string at $.aud[]"),
         ({"exp": 1}, "token is expired"),
-        ({"exp": float("nan")}, "token is expired"),
+        ({"exp": "soon"}, "the claim exp is not a time"),
         ({"nbf": time.time() + 3600}, "before the nbf"),
+        ({"nbf": "soon"}, "the claim nbf is not a time"),
         ({"signer": "b"}, "failed to verify id token signature"),
         ({"sub": ""}, "empty username is not allowed"),
         ({"groups": [1]}, "expected a string or a list of strings"),
@@ -178,7 +179,7 @@ async def test_a_key_that_keeps_its_id_is_fetched_again_at_a_limited_rate(issuer
 async def test_a_token_with_distributed_groups_is_refused(issuer, tmp_path):
     mappings = USERNAME | {"groups": {"claim": "roles", "prefix": ""}}
     async with start_api_server(config_with_issuer(issuer, tmp_path, mappings)) as api:
-        names = {"_claim_names": {"roles": "source"}}
+        names = {"_claim_names": {"roles": "source"}, "_claim_sources": {"source": {}}}
         assert "is a distributed claim" in (await review_token(api, sign_token(issuer, **names)))["error"]
         assert (await review_token(api, sign_token(issuer, roles=["dev"], **names)))["authenticated"]
 
@@ -193,3 +194,16 @@ async def test_only_google_may_omit_the_scheme_of_its_issuer(issuer, tmp_path, u
     reader = JwtIssuer(config, SimpleNamespace(request_bytes=answer_locally), LoopClock())
     identity = await reader.authenticate(sign_token(issuer, iss=url.removeprefix("https://")))
     assert (identity is not None) == is_accepted
+
+
+async def test_a_token_may_begin_at_most_a_minute_from_now(issuer, tmp_path):
+    async with start_secured_server(config_with_issuer(issuer, tmp_path)) as server:
+        now = server.api.system.clock.time()
+        for seconds, status in ((59, 200), (61, 401)):
+            assert (await server.call(sign_token(issuer, nbf=now + seconds), "/api"))[0] == status
+
+
+async def test_expressions_get_numbers_as_doubles(issuer, tmp_path):
+    rules = [{"expression": "claims.exp - 1.0 > 0.0 && type(claims.sizes[0]) == double"}]
+    async with start_api_server(config_with_issuer(issuer, tmp_path, claimValidationRules=rules)) as api:
+        assert (await review_token(api, sign_token(issuer, exp=2**32, sizes=[1])))["authenticated"]

@@ -7,7 +7,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import build_server_settings
 from tests.apiserver.authentication.token_review import review_token
 from tests.apiserver.external_service import run_external_service
-from tests.apiserver.harness import start_api_server
+from tests.apiserver.harness import body_of, start_api_server
 from tests.apiserver.http.secured_server import start_secured_server
 
 pytestmark = pytest.mark.real_loop
@@ -58,3 +58,17 @@ async def test_a_transient_failure_is_retried(tmp_path, monkeypatch, code, attem
         async with start_api_server(ServerConfig(**settings)) as api:
             assert f"answered {code}" in (await review_token(api, "good"))["error"]
     assert [body["apiVersion"] for _, body in service.asked] == ["authentication.k8s.io/v1beta1"] * attempts
+
+
+async def test_a_token_counts_only_for_the_audiences_that_the_webhook_confirms(tmp_path):
+    status = {"authenticated": True, "user": {"username": "jane", "uid": None}, "audiences": ["vault"], "error": None}
+    async with run_external_service(tmp_path) as service:
+        service.answers["/authenticate"] = lambda _: {"status": status}
+        path = str(service.kubeconfig(tmp_path, "/authenticate"))
+        config = ServerConfig(**build_server_settings({"authentication-token-webhook-config-file": path}))
+        async with start_secured_server(config) as server:
+            spec = {"token": "for-vault", "audiences": ["vault", "other"]}
+            review = await server.api.create("tokenreviews", {"spec": spec}, namespace="")
+            assert body_of(review)["status"]["audiences"] == ["vault"]
+            assert (await server.call("for-vault", "/api"))[0] == 401
+        assert [body["spec"]["audiences"] for _, body in service.asked] == [spec["audiences"], list(config.audiences)]

@@ -5,8 +5,9 @@ from typing import Any
 
 import pytest
 
+from orchestrator.apiserver.authorization.access_review import build_review_spec
+from orchestrator.apiserver.authorization.authorizer import add_selectors
 from orchestrator.apiserver.authorization.modes import parse_authorization_modes
-from orchestrator.apiserver.authorization.webhook import build_review_spec
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.client.protocol import Identity, Verb
@@ -94,7 +95,7 @@ async def test_conditions_decide_which_requests_reach_the_webhook(tmp_path: Path
             assert (await as_remote_user(api, "jane").list("serviceaccounts")).code == 200
 
 
-@pytest.mark.parametrize(("policy", "code"), [("NoOpinion", 200), ("Deny", 403)])
+@pytest.mark.parametrize(("policy", "code"), [("NoOpinion", 200), ("Deny", 500)])
 async def test_the_failure_policy_decides_without_an_answer(tmp_path: Path, policy: str, code: int) -> None:
     always = {"type": "AlwaysAllow", "name": "all"}
     async with (
@@ -130,7 +131,7 @@ async def test_a_failing_match_condition_counts_as_a_failure_of_the_webhook(tmp_
     async with run_external_service(tmp_path) as service:
         config = config_with_webhook(service, tmp_path, {"type": "AlwaysAllow", "name": "all"}, **fields)
         async with start_api_server(config) as api:
-            assert (await as_remote_user(api, "jane").list("pods")).code == 403
+            assert (await as_remote_user(api, "jane").list("pods")).code == 500
         assert not service.asked
 
 
@@ -176,3 +177,34 @@ async def test_a_review_has_the_version_of_the_flag(tmp_path, flags, version, fi
             await as_remote_user(api, "jane", "dev").ask(request(Verb.GET, "serviceaccounts", "default"))
     [(_, review)] = service.asked
     assert (review["apiVersion"], review["spec"][field]) == (f"authorization.k8s.io/{version}", ["dev"])
+
+
+async def test_a_denial_with_null_fields_stops_the_chain(tmp_path):
+    conditions = [{"expression": "request.resourceAttributes.subresource == '' && request.uid == ''"}]
+    async with run_external_service(tmp_path) as service:
+        service.answers["/authorize"] = lambda _: {
+            "spec": None,
+            "status": {"allowed": None, "denied": True, "reason": None},
+        }
+        config = config_with_webhook(
+            service,
+            tmp_path,
+            {"type": "AlwaysAllow", "name": "all"},
+            failurePolicy="NoOpinion",
+            matchConditions=conditions,
+        )
+        async with start_api_server(config) as api:
+            assert (await as_remote_user(api, "jane").list("secrets")).code == 403
+
+
+def test_a_review_has_both_selectors():
+    attributes = add_selectors(parse_request("list pods"), "a=b,c!=d", "team=a,!old,size>1")
+    requested = build_review_spec(Identity("jane", ()), attributes)["resourceAttributes"]
+    assert requested["fieldSelector"]["requirements"] == [
+        {"key": "a", "operator": "In", "values": ["b"]},
+        {"key": "c", "operator": "NotIn", "values": ["d"]},
+    ]
+    assert requested["labelSelector"]["requirements"] == [
+        {"key": "old", "operator": "DoesNotExist"},
+        {"key": "team", "operator": "In", "values": ["a"]},
+    ]

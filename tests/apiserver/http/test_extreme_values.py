@@ -21,7 +21,7 @@ def encode_continue(revision):
 def list_requests(number):
     queries = [f"{name}={number}" for name in ("limit", "resourceVersion", "timeoutSeconds")]
     queries += [f"resourceVersionMatch={match}&resourceVersion={number}" for match in ("Exact", "NotOlderThan")]
-    queries += [f"limit=1&continue={encode_continue(number)}"]
+    yield "GET", f"{CONFIG_MAPS}?limit=1&continue={encode_continue(number)}", None
     yield from ((method, f"{CONFIG_MAPS}?{query}", None) for query in queries for method in ("GET", "DELETE"))
     yield "GET", f"{CONFIG_MAPS}?watch=1&resourceVersion={number}", None
     yield "GET", f"{CONFIG_MAPS}?watch=1&timeoutSeconds={number}", None

@@ -242,8 +242,7 @@ async def test_a_server_that_lets_streams_pause_still_cuts_an_unread_complete_re
 async def test_a_closed_server_ends_a_connection_whose_transport_cannot_be_aborted():
     server = LimitedWebServer(handle_request)
     with await listen_for_clients(server) as clients:
-        client = clients.connect()
-        await settle()
+        client = await clients.connect().send(b"G")
         [connection] = server.connections
         connection.transport = None  # aiohttp forgets a TLS transport while asyncio waits for the client to close TLS.
         await server.close(0.1)

@@ -27,13 +27,12 @@ def encode_review(version: str = "v1", **response: Any) -> bytes:
         (
             encode_review("v1beta1"),
             True,
-            "expected webhook response of admission.k8s.io/v1, Kind=AdmissionReview, "
-            "got admission.k8s.io/v1beta1, Kind=AdmissionReview",
+            "expected admission.k8s.io/v1, Kind=AdmissionReview, got admission.k8s.io/v1beta1, Kind=AdmissionReview",
         ),
         (encode_review(patch=PATCH), True, "webhook returned response.patch but not response.patchType"),
         (encode_review(patchType="JSONPatch"), True, "webhook returned response.patchType but not response.patch"),
         (encode_review(patch=PATCH, patchType=""), True, 'webhook returned invalid response.patchType of ""'),
-        (encode_review(patch="e30=", patchType="JSONPatch"), True, "expected a list of operations"),  # {}
+        (encode_review(patch="e30=", patchType="JSONPatch"), True, "undecodable patch"),  # {}
         (encode_review(patch=PATCH, patchType="Merge"), True, 'unsupported patch type "Merge"'),
         (encode_review(patch=PATCH, patchType="JSONPatch"), False, "validating webhook may not return response.patch"),
     ],

@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import tarfile
 from pathlib import Path
 from typing import IO, Any, cast
 
@@ -91,8 +92,24 @@ def test_a_copy_from_a_container_whose_commands_only_succeed_names_the_cause(tmp
         run_copy(download_from_container, there, "file", tmp_path / "x", tmp_path)
 
 
-def test_a_container_writes_nothing_outside_of_the_target(tmp_path: Path, there: Path) -> None:
-    (there / "bad").mkdir()
-    (there / "bad" / "up").symlink_to("/etc")
-    with pytest.raises(CommandError, match="cannot write"):
-        run_copy(download_from_container, there, "bad", tmp_path / "in", tmp_path)
+def test_links_that_leave_the_copy_and_special_files_are_skipped(tmp_path, there, capsys):
+    (there / "conf").mkdir()
+    (there / "conf" / "main").write_text("x")
+    for name, target in {"absolute": "/etc", "beside": "../other", "inside": "main"}.items():
+        (there / "conf" / name).symlink_to(target)
+    os.mkfifo(there / "conf" / "pipe")
+    run_copy(download_from_container, there, "conf", tmp_path / "copy", tmp_path)
+    assert sorted(path.name for path in (tmp_path / "copy").iterdir()) == ["inside", "main"]
+    assert capsys.readouterr().err.count("warning: skipping") == 3
+
+
+@pytest.mark.parametrize("name", ["conf/../other", "conf-other", "conf/../../other"])
+def test_a_container_writes_nothing_outside_of_the_target(tmp_path, there, monkeypatch, name):
+    def send_archive(executor, command, sink):
+        with tarfile.open(fileobj=sink, mode="w") as archive:
+            archive.addfile(tarfile.TarInfo(name))
+
+    monkeypatch.setattr(LocalExecutor, "run", send_archive)
+    with pytest.raises(CommandError, match="outside the destination"):
+        run_copy(download_from_container, there, "conf", tmp_path / "in" / "copy", tmp_path)
+    assert not list(tmp_path.rglob("*other"))
