@@ -138,9 +138,7 @@ class Answer:
             target = next((one for one in target.types if _JSON_CLASSES.get(type(one)) is type(value)), target.types[0])
         if isinstance(target, inspect.BytesType) and isinstance(value, list):
             return bytes(self._decode_value(value, _describe_type(list[Byte]), None, path))
-        if type(value) is not (expected := _JSON_CLASSES[type(target)]):
-            name = "integer" if expected is int else _JSON_NAMES[expected]
-            raise AnswerError(f"expected {name} at {path}, found {_JSON_NAMES[type(value)]}")
+        _check_class(value, _JSON_CLASSES[type(target)], path)
         match target:
             case inspect.StructType():
                 return self._decode_struct(value, target, earlier, path)
@@ -177,6 +175,12 @@ def _index_fields(struct: type[msgspec.Struct]) -> dict[str, inspect.Field]:
 def _fold_case(name: str) -> str:
     """Go folds each character to one character, so ``ß`` is not ``ss``."""
     return folded if len(folded := name.casefold()) == len(name) else name
+
+
+def _check_class(value: Any, expected: type, path: str) -> None:
+    if type(value) is not expected:
+        name = "integer" if expected is int else _JSON_NAMES[expected]
+        raise AnswerError(f"expected {name} at {path}, found {_JSON_NAMES[type(value)]}")
 
 
 def _decode_null(target: inspect.Type, earlier: Any) -> Any:

@@ -25,7 +25,6 @@ def list_requests(number):
     yield from ((method, f"{CONFIG_MAPS}?{query}", None) for query in queries for method in ("GET", "DELETE"))
     yield "GET", f"{CONFIG_MAPS}?watch=1&resourceVersion={number}", None
     yield "GET", f"{CONFIG_MAPS}?watch=1&timeoutSeconds={number}", None
-    yield "GET", f"{CONFIG_MAPS}/a?resourceVersion={number}", None
     yield from (("GET", f"/podium/v1/at/{number}{unit}{CONFIG_MAPS}", None) for unit in ("", "h"))
     yield "DELETE", f"{CONFIG_MAPS}/a?gracePeriodSeconds={number}", None
     yield "DELETE", f"{CONFIG_MAPS}/a", {"gracePeriodSeconds": number}

@@ -18,9 +18,12 @@ from orchestrator.client.credentials import create_tls_context
 from orchestrator.client.kubeconfig import parse_kubeconfig
 from orchestrator.client.metrics.components import collect_local_metrics
 from orchestrator.client.metrics.exposition import encode_metrics
+from orchestrator.client.protocol import Verb
 from orchestrator.health import report_missed_events
+from tests.apiserver.harness import install_crd, request
 from tests.apiserver.http.harness import open_http_session
 from tests.apiserver.http.secured_server import start_secured_server
+from tests.apiserver.reads.objects import WIDGETS
 from tests.http.limits.clients import settle
 
 pytestmark = pytest.mark.real_loop
@@ -163,33 +166,20 @@ async def test_missed_events_are_counted_by_source_and_process():
 
 
 async def test_the_series_of_a_deleted_definition_and_flow_schema_are_dropped():
-    schema = {"openAPIV3Schema": {"type": "object"}}
-    versions = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
-    definition = {
-        "group": "example.com",
-        "scope": "Cluster",
-        "names": {"kind": "Widget", "plural": "widgets"},
-        "versions": versions,
-    }
     resources = {"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "clusterScope": True}
     rules = [{"subjects": [{"kind": "Group", "group": {"name": "*"}}], "resourceRules": [resources]}]
     flow_schema = {"matchingPrecedence": 2, "priorityLevelConfiguration": {"name": "workload-low"}, "rules": rules}
-    specs = {
-        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions": definition,
-        "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas": flow_schema,
-    }
     async with start_secured_server() as server:
         token, name = await server.create_user("ann", "cluster-admin"), "widgets.example.com"
-        for path, spec in specs.items():
-            assert (await server.call(token, path, "POST", json={"metadata": {"name": name}, "spec": spec}))[0] == 201
+        await install_crd(server.api, WIDGETS)
+        await server.api.create("flowschemas", {"metadata": {"name": name}, "spec": flow_schema}, namespace="")
         await settle()
         assert (await server.call(token, "/apis/example.com/v1/widgets"))[0] == 200
         metrics = (await server.call(token, "/metrics"))[1]
         assert b'resource="widgets"' in metrics
         assert b'flow_schema="widgets' in metrics
-        for path in specs:
-            await server.call(token, f"{path}/{name}", "DELETE")
-            patch = {"Content-Type": "application/merge-patch+json"}
-            await server.call(token, f"{path}/{name}", "PATCH", patch, data='{"metadata": {"finalizers": null}}')
+        for plural in ("flowschemas", "customresourcedefinitions"):
+            await server.api.ask(request(Verb.DELETE, plural, name, namespace=""))
+        await server.api.patch("customresourcedefinitions", name, {"metadata": {"finalizers": None}})
         await settle()
         assert b"widgets" not in (await server.call(token, "/metrics"))[1]

@@ -88,6 +88,7 @@ async def test_a_burst_is_built_in_turns_of_the_users():
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 @pytest.mark.parametrize("query", ["", "limit=500", "watch=true"])
 async def test_only_large_lists_wait_for_memory(query):
     async with start_secured_server() as server:
@@ -111,6 +112,7 @@ async def test_only_large_lists_wait_for_memory(query):
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 @pytest.mark.parametrize("query", ["", "?watch=true"])
 async def test_readers_of_a_list_share_it_although_the_revision_advances(query):
     async with start_secured_server() as server:
@@ -129,6 +131,7 @@ async def test_readers_of_a_list_share_it_although_the_revision_advances(query):
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 async def test_a_head_request_for_a_large_document_gets_no_body():
     async with start_secured_server() as server:
         token = await server.create_user("ann", "cluster-admin")

@@ -79,6 +79,7 @@ async def test_stalled_responses_are_limited_in_size_and_time(responses, seconds
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 @pytest.mark.parametrize("is_upgraded", [False, True])
 async def test_stalled_logs_and_tunnels_count_against_the_budget_but_have_no_time_limit(is_upgraded):
     async def send_forever(request):
@@ -124,6 +125,7 @@ async def read_to_end_or_marker(client, marker):
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 @pytest.mark.parametrize(
     ("query", "headers", "is_live"),
     [
@@ -157,6 +159,7 @@ async def test_clients_that_do_not_read_are_cut_to_the_budget(query, headers, is
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 async def test_stalled_watches_do_not_delay_a_watch_of_the_same_user_that_reads():
     async with start_secured_server() as server:
         token = await server.create_user("ann", "cluster-admin")
@@ -170,6 +173,7 @@ async def test_stalled_watches_do_not_delay_a_watch_of_the_same_user_that_reads(
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 @pytest.mark.parametrize("headers", [(), WEBSOCKET], ids=["chunked", "websocket"])
 async def test_a_cut_watch_is_freed_without_the_garbage_collector(headers, request):
     def count_watches():
@@ -189,6 +193,7 @@ async def test_a_cut_watch_is_freed_without_the_garbage_collector(headers, reque
 
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 async def test_watches_that_have_started_hold_no_turn_and_receive_every_event():
     async with start_secured_server() as server:
         token = await server.create_user("ann", "cluster-admin")
@@ -205,6 +210,7 @@ async def test_watches_that_have_started_hold_no_turn_and_receive_every_event():
 
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 @pytest.mark.parametrize("excess", [-1, 1])
 async def test_a_watch_over_websocket_accepts_only_small_messages(excess):
     async with start_secured_server() as server:
@@ -219,6 +225,7 @@ async def test_a_watch_over_websocket_accepts_only_small_messages(excess):
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 @pytest.mark.parametrize("selector", ["", "&labelSelector=!a"])
 async def test_large_events_take_turns_and_reach_every_watch_that_reads(selector):
     async with start_secured_server() as server:
@@ -232,6 +239,7 @@ async def test_large_events_take_turns_and_reach_every_watch_that_reads(selector
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 @pytest.mark.parametrize("selector", ["", "&labelSelector=!a"])
 async def test_a_watch_that_falls_behind_catches_up_without_a_gap(selector):
     async with start_secured_server() as server:
@@ -252,6 +260,7 @@ async def test_a_watch_that_falls_behind_catches_up_without_a_gap(selector):
 
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("each_transport")
+@pytest.mark.nightly_except("plain")
 async def test_watches_whose_backlog_matches_nothing_hold_no_turn():
     async with start_secured_server() as server:
         token = await server.create_user("ann", "cluster-admin")
