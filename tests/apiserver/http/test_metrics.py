@@ -20,7 +20,7 @@ from orchestrator.client.metrics.components import collect_local_metrics
 from orchestrator.client.metrics.exposition import encode_metrics
 from orchestrator.client.protocol import Verb
 from orchestrator.health import report_missed_events
-from tests.apiserver.harness import install_crd, request
+from tests.apiserver.harness import request
 from tests.apiserver.http.harness import open_http_session
 from tests.apiserver.http.secured_server import start_secured_server
 from tests.apiserver.reads.objects import WIDGETS
@@ -171,7 +171,10 @@ async def test_the_series_of_a_deleted_definition_and_flow_schema_are_dropped():
     flow_schema = {"matchingPrecedence": 2, "priorityLevelConfiguration": {"name": "workload-low"}, "rules": rules}
     async with start_secured_server() as server:
         token, name = await server.create_user("ann", "cluster-admin"), "widgets.example.com"
-        await install_crd(server.api, WIDGETS)
+        conditions = [{"type": kind, "status": "True"} for kind in ("NamesAccepted", "Established")]
+        status = {"conditions": conditions, "acceptedNames": WIDGETS["spec"]["names"]}
+        await server.api.create("customresourcedefinitions", WIDGETS)
+        await server.api.patch("customresourcedefinitions", name, {"status": status}, subresource="status")
         await server.api.create("flowschemas", {"metadata": {"name": name}, "spec": flow_schema}, namespace="")
         await settle()
         assert (await server.call(token, "/apis/example.com/v1/widgets"))[0] == 200

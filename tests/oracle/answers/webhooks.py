@@ -82,7 +82,7 @@ def populate(session):
     binding = {"roleRef": {"kind": "ClusterRole", "name": "team"}, "subjects": [{"kind": "Group", "name": "team"}]}
     session.create(f"{rbac}/clusterrolebindings", {"metadata": {"name": "team"}, **binding})
     for version in VERSIONS:
-        session.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", _build_definition(session, version))
+        _install_definition(session, _build_definition(session, version))
         _wait_for_code(201, partial(_create_widget, session, version))
     for phase, version in itertools.product(("mutating", "validating"), VERSIONS):
         webhook = {
@@ -98,6 +98,15 @@ def populate(session):
         path = f"/apis/admissionregistration.k8s.io/v1/{phase}webhookconfigurations"
         session.create(path, {"metadata": {"name": version}, "webhooks": [webhook]})
         _wait_for_code(500, partial(_create_config_map, session, f"{phase}-{version}"))
+
+
+def _install_definition(session, definition):
+    """Podium's server has no controller that establishes the definition."""
+    path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+    created = session.create(path, definition)
+    conditions = [{"type": kind, "status": "True"} for kind in ("NamesAccepted", "Established")]
+    created["status"] |= {"conditions": conditions, "acceptedNames": created["spec"]["names"]}
+    session.send("PUT", f"{path}/{created['metadata']['name']}/status", created)
 
 
 def _wait_for_code(code, send):
