@@ -75,6 +75,7 @@ class WebhookAuthorizerSettings(msgspec.Struct, frozen=True):
     refused_seconds: float
     version: str
     """The version of the SubjectAccessReviews."""
+    name: str = "default"
 
 
 class Authorizers(msgspec.Struct, frozen=True):
@@ -89,13 +90,13 @@ def load_authorization_config(path: Path) -> Authorizers:
     raise_config_errors(path, [*_validate_configuration(configuration)])
     return Authorizers(
         tuple(
-            entry.type if entry.webhook is None else build_webhook_settings(entry.webhook)
+            entry.type if entry.webhook is None else build_webhook_settings(entry.name, entry.webhook)
             for entry in configuration.authorizers
         )
     )
 
 
-def build_webhook_settings(webhook: Webhook) -> WebhookAuthorizerSettings:
+def build_webhook_settings(name: str, webhook: Webhook) -> WebhookAuthorizerSettings:
     """Build the settings of a webhook authorizer, and read its kubeconfig. Raises ValueError."""
     return WebhookAuthorizerSettings(
         load_webhook_kubeconfig(Path(webhook.connection_info.kube_config_file)),
@@ -105,6 +106,7 @@ def build_webhook_settings(webhook: Webhook) -> WebhookAuthorizerSettings:
         parse_go_duration(webhook.authorized_ttl) if webhook.cache_authorized_requests else 0.0,
         parse_go_duration(webhook.unauthorized_ttl) if webhook.cache_unauthorized_requests else 0.0,
         webhook.subject_access_review_version,
+        name,
     )
 
 

@@ -108,7 +108,7 @@ class WebhookAuthorizer:
             return settings.refused_seconds, AuthorizerDecision(False, status.reason)
         if status.allowed:
             return settings.allowed_seconds, AuthorizerDecision(True, status.reason)
-        return settings.refused_seconds, AuthorizerDecision(None, status.reason)
+        return settings.refused_seconds, AuthorizerDecision(None, status.reason and f"{settings.name}: {status.reason}")
 
 
 def _build_cache_key(spec: Object) -> bytes:

@@ -56,7 +56,11 @@ def encode_conversion_request(version: str, uid: str, api_version: str, objects:
     """The body of the call. ``api_version`` is the apiVersion that the objects, given as JSON, are to be converted
     to."""
     request = {"uid": uid, "desiredAPIVersion": api_version, "objects": list(map(orjson.Fragment, objects))}
-    return orjson.dumps({"kind": "ConversionReview", "apiVersion": f"{GROUP}/{version}", "request": request})
+    # A webhook may fill in the empty response that kube-apiserver sends.
+    response: Object = {"uid": "", "convertedObjects": None, "result": {"metadata": {}}}
+    return orjson.dumps(
+        {"kind": "ConversionReview", "apiVersion": f"{GROUP}/{version}", "request": request, "response": response}
+    )
 
 
 def parse_conversion_response(
@@ -126,7 +130,7 @@ def _merge_converted_metadata(source: Object, converted: Object) -> Object:
     metadata = dict(source)
     for name, (validate, path) in _CHECKS.items():
         texts = converted_metadata.get(name)
-        if texts is None:
+        if texts is None or texts == {}:
             metadata.pop(name, None)
             continue
         if not isinstance(texts, dict):

@@ -1,6 +1,6 @@
 """Reviews: questions about who somebody is and what they may do, answered and never stored."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from orchestrator.api.access_reviews import validate_access_review
@@ -9,7 +9,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field_selectors import FieldTerm
 from orchestrator.apimachinery.meta import rfc3339
-from orchestrator.apimachinery.selectors import SelectorError, from_label_selector
+from orchestrator.apimachinery.selectors import SelectorError, from_label_selector, parse_label_selector
 from orchestrator.apiserver.authentication.authenticator import TokenAuthenticator, Unauthenticated
 from orchestrator.apiserver.authorization.authorizer import Authorizer, parse_field_terms, restrict_to_selectors
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
@@ -74,6 +74,7 @@ class ReviewHandler:
 
     async def _review_access(self, identity: Identity, spec: Object) -> Object:
         attributes = _read_review_attributes(spec)
+        problems = list(_describe_ignored_selectors(spec.get("resourceAttributes") or {}, attributes))
         reason = await self._authorizer.prefetch_and_decide(identity, attributes)
         status: Object = {"allowed": reason is not None}
         if reason is None:
@@ -81,7 +82,9 @@ class ReviewHandler:
             if self._authorizer.denies_explicitly(identity, attributes):
                 status["denied"] = True
             if error := self._authorizer.get_evaluation_error(identity, attributes):
-                status["evaluationError"] = error
+                problems.insert(0, error)
+        if problems:
+            status["evaluationError"] = "; ".join(problems)
         return status | {"reason": reason} if reason else status
 
     def _review_rules(self, identity: Identity, spec: Object) -> Object:
@@ -155,6 +158,16 @@ def _read_label_selector(selector: Object) -> str:
         with suppress(SelectorError):
             terms.append(str(from_label_selector({"matchExpressions": [requirement]})))
     return selector.get("rawSelector") or ",".join(terms)
+
+
+def _describe_ignored_selectors(requested: Object, attributes: RequestAttributes) -> Iterator[str]:
+    counts = {"fieldSelector": len(attributes.fields) + len(attributes.excluded_fields), "labelSelector": 0}
+    with suppress(SelectorError):
+        counts["labelSelector"] = len(parse_label_selector(attributes.label_selector).requirements)
+    for name, count in counts.items():
+        selector = requested.get(name) or {}
+        if count < (1 if selector.get("rawSelector") else len(selector.get("requirements") or ())):
+            yield f"spec.resourceAttributes.{name} {'partially ' if count else ''}ignored due to parse error"
 
 
 def _check_access_review(call: Call, body: Object) -> None:

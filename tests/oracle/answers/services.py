@@ -123,5 +123,6 @@ def _drop_unstable(value, key=""):
         return sorted(items, key=lambda item: json.dumps(item, sort_keys=True)) if is_set else items
     if not isinstance(value, dict):
         return value
-    unstable = ("token", "creationTimestamp", "resourceVersion", "managedFields")
-    return {name: "..." if name in unstable else _drop_unstable(item, name) for name, item in value.items()}
+    unstable = ("token", "creationTimestamp", "managedFields")
+    members = ((name, item) for name, item in value.items() if name != "resourceVersion")
+    return {name: "..." if name in unstable else _drop_unstable(item, name) for name, item in members}
