@@ -63,7 +63,7 @@ def evaluate_with_self(text: str) -> Any:
         "'hello'.charAt(4) == 'o' && strings.quote('a\"b') == '\"a\\\\\"b\"'",
         "timestamp('2026-03-01T23:30:00Z').getDate('+01:00') == 2 && duration('90m').getHours() == 1",
         "timestamp('2026-01-01T00:00:00.5Z') - timestamp('2025-12-31T23:59:59Z') == duration('1.5s')",
-        "string(1.0) == '1' && string(1e21) == '1e+21' && int('-5') == -5 && uint(5) == 5u && double('1.5') == 1.5",
+        "string(1.0) == '1' && string(1e6) == '1e+06' && int('-5') == -5 && uint(5) == 5u && double('1.5') == 1.5",
         "-7 / 2 == -3 && -7 % 2 == -1 && 1 < 1.5 && 2u > 1 && type(1u) == uint && type(null) == null_type",
         "optional.of(1).optMap(x, x + 1).value() == 2 && optional.ofNonZeroValue('').orValue('z') == 'z'",
         "[optional.of(1), optional.none()].unwrapOpt() == [1] && [1, ?optional.none()] == [1]",

@@ -24,7 +24,7 @@ _BOOLS = {
 
 
 def format_double(value: float) -> str:
-    """The shortest text that gives the same number, with an exponent from 1e+21 on and below 1e-4."""
+    """The shortest text that gives the same number, with an exponent from 1e+06 on and below 1e-4, as Go's ``%g``."""
     if math.isinf(value) or math.isnan(value):
         return "NaN" if math.isnan(value) else "+Inf" if value > 0 else "-Inf"
     digits, _, exponent = f"{value!r}".partition("e")
@@ -33,7 +33,7 @@ def format_double(value: float) -> str:
     leading = len(whole + fraction) - len((whole + fraction).lstrip("0"))
     power = int(exponent or "0") + len(whole) - leading - 1 if value else 0
     sign = "-" if digits[0] == "-" else ""
-    if power < -4 or power >= 21:
+    if power < -4 or power >= 6:
         rest = f".{significant[1:]}" if len(significant) > 1 else ""
         return f"{sign}{significant[0]}{rest}e{'-' if power < 0 else '+'}{abs(power):02}"
     if power < 0:
