@@ -71,7 +71,7 @@ class ScriptedConnection:
     def __init__(self, etcd):
         self.etcd, self.is_draining, self.drained = etcd, False, asyncio.Event()
 
-    async def call_all(self, path, requests, token, seconds):
+    async def call_all(self, path, requests, token, seconds, *, stays_open=False):
         name, method = METHODS[path]
         bodies = [decode_response(method.request, request) for request in requests]
         if method is TXN and "failure" in bodies[0]:
