@@ -62,7 +62,8 @@ async def test_a_review_distinguishes_a_denial_from_no_opinion(tmp_path: Path, u
             spec = {"user": user, "resourceAttributes": {"verb": "get", "resource": "pods"}}
             review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
             response = await api.ask(request(Verb.CREATE, "subjectaccessreviews", body=review, namespace=""))
-            assert body_of(response)["status"] == {**decision, "reason": f"I know {user}"}
+            prefix = "w: " if user == "jim" else ""  # Several authorizers can have no opinion, so each is named.
+        assert body_of(response)["status"] == {**decision, "reason": f"{prefix}I know {user}"}
 
 
 async def test_a_webhook_decides_about_the_parts_of_a_claims_status(tmp_path: Path) -> None:
@@ -82,7 +83,7 @@ async def test_a_webhook_decides_about_the_parts_of_a_claims_status(tmp_path: Pa
             )
             refused = await patch_claim_status(as_remote_user(api, "jane"), allocation=None, devices=None)
             assert refused.code == 422
-            assert body_of(refused)["message"].endswith("at the cluster scope: no")
+            assert body_of(refused)["message"].endswith("at the cluster scope: w: no")
 
 
 async def test_conditions_decide_which_requests_reach_the_webhook(tmp_path: Path) -> None:

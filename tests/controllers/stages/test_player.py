@@ -118,6 +118,17 @@ async def test_a_wrong_stage_is_reported(cluster: Cluster) -> None:
     await cluster.wait("pod/web", "Ready")
 
 
+@pytest.mark.cluster(nodes=1)
+async def test_a_selector_that_fails_is_reported(cluster):
+    selector = {"matchExpressions": [{"cel": {"expression": "self.spec.hostNetwrok"}}]}
+    await install_stages(cluster, stage("odd", "Pod", selector=selector))
+    await cluster.apply(pod("web"))
+    await cluster.wait("pod/web", "Ready")
+    await cluster.advance(seconds=5)
+    [event] = [item for item in await cluster.list("events", namespace=None) if item.reason == "SelectorFailed"]
+    assert (event.involvedObject.name, event.message) == ("odd", "self.spec.hostNetwrok: no such key: hostNetwrok")
+
+
 async def test_a_simulated_node_is_selected_by_the_phase_that_kwok_gives_its_nodes():
     failure = {"statusTemplate": 'conditions: [{type: Ready, status: "False", reason: Staged}]'}
     async with Cluster(nodes=1, clock="virtual") as cluster:
