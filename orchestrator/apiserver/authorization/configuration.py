@@ -75,7 +75,7 @@ class WebhookAuthorizerSettings(msgspec.Struct, frozen=True):
     refused_seconds: float
     version: str
     """The version of the SubjectAccessReviews."""
-    name: str = "default"
+    name: str
 
 
 class Authorizers(msgspec.Struct, frozen=True):

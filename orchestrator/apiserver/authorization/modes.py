@@ -22,6 +22,6 @@ def parse_authorization_modes(
         return Authorizers(tuple(modes))
     times = {"timeout_seconds": TIMEOUT_SECONDS, "allowed_seconds": allowed_seconds, "refused_seconds": refused_seconds}
     settings = WebhookAuthorizerSettings(
-        load_webhook_kubeconfig(Path(webhook)), (), denies_on_failure=False, version=version, **times
+        load_webhook_kubeconfig(Path(webhook)), (), denies_on_failure=False, version=version, name="default", **times
     )
     return Authorizers(tuple(settings if mode == WEBHOOK else mode for mode in modes))

@@ -63,7 +63,7 @@ async def test_a_review_distinguishes_a_denial_from_no_opinion(tmp_path: Path, u
             review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": spec}
             response = await api.ask(request(Verb.CREATE, "subjectaccessreviews", body=review, namespace=""))
             prefix = "w: " if user == "jim" else ""  # Several authorizers can have no opinion, so each is named.
-        assert body_of(response)["status"] == {**decision, "reason": f"{prefix}I know {user}"}
+            assert body_of(response)["status"] == {**decision, "reason": f"{prefix}I know {user}"}
 
 
 async def test_a_webhook_decides_about_the_parts_of_a_claims_status(tmp_path: Path) -> None:
