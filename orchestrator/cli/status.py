@@ -14,7 +14,7 @@ from orchestrator.cli.hints import adapt_advice
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation, refuse_impersonation
 from orchestrator.cli.show.problems import PROBLEMS_PATH, summarize_problems
-from orchestrator.cli.status_view import DEGRADED, HEALTHY, Object, lacks_majority, render_status
+from orchestrator.cli.status_view import DEGRADED, HEALTHY, Object, lacks_leader, lacks_majority, render_status
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.daemon import datadir, named_clusters
 from orchestrator.process_status import read_status_fields
@@ -90,7 +90,7 @@ def run(options: argparse.Namespace) -> int:
 
 def _summarize_objects(options: argparse.Namespace, connection: ApiConnection, status: Object) -> str:
     """The symbol and the text of the line about the list of ``podium why``; "" if the server has no such list."""
-    if lacks_majority(status):
+    if lacks_leader(status):
         return ""
     try:
         survey = connection.get(PROBLEMS_PATH)

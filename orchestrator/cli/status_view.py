@@ -108,8 +108,13 @@ def format_seconds(seconds: float) -> str:
     return f"{seconds:.2f} s" if seconds < 60 else format_duration(seconds)
 
 
-def lacks_majority(status: Object) -> bool:
+def lacks_leader(status: Object) -> bool:
+    """Whether the server cannot read objects, because it has no majority or its disk is full."""
     return bool(status.get("members")) and not status.get("onEtcd") and not status["store"].get("leader")
+
+
+def lacks_majority(status: Object) -> bool:
+    return lacks_leader(status) and not status["store"].get("stalled")
 
 
 def format_member_urls(status: Object) -> Iterator[str]:
@@ -128,6 +133,8 @@ def format_member_problems(status: Object) -> Iterator[str]:
             yield f"{DEGRADED} member {member['member']} is a learner and has no vote yet"
     if lacks_majority(status):
         yield f"{DOWN} no majority: pods keep running, but objects cannot be read or changed"
+    elif lacks_leader(status):
+        yield f"{DOWN} the disk of this member is full: until it has room, use another member"
 
 
 def format_degradations(status: Object, width: int) -> Iterator[str]:

@@ -5,7 +5,7 @@ from pathlib import Path
 import msgspec
 
 from orchestrator.apiserver.keys import object_key
-from orchestrator.cluster.host.disk_reserve import DiskReserve, is_disk_full
+from orchestrator.cluster.host.disk_reserve import DiskReserve
 from orchestrator.cluster.identities import build_node_identity
 from orchestrator.kubelet.node.objects import LEASE_NAMESPACE
 from orchestrator.store.disk import DiskPolicy
@@ -15,12 +15,7 @@ NODE_LEASE_PREFIX = object_key("coordination.k8s.io", "leases", LEASE_NAMESPACE,
 
 
 def build_disk_policy(data_dir: Path) -> DiskPolicy:
-    def can_append() -> bool:
-        from orchestrator.store.log.wal import has_wal_room
-
-        return not is_disk_full(data_dir) or has_wal_room(str(data_dir / "store" / "log.sqlite-wal"))
-
-    return DiskPolicy(is_node_heartbeat, DiskReserve(data_dir).check_room, can_append)
+    return DiskPolicy(is_node_heartbeat, DiskReserve(data_dir).check_room)
 
 
 def is_node_heartbeat(change: Change) -> bool:

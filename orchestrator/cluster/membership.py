@@ -115,9 +115,12 @@ class QuorumGate(Actor):
             try:
                 await self._store.ask(Get([]), ASK_SECONDS)
                 return
-            except Refused, AskTimeout, Down:
+            except (Refused, AskTimeout, Down) as error:
                 if attempt.bit_count() == 1:
-                    self.context.log.warning("waiting for a majority of the members")
+                    if isinstance(error, Refused) and error.code == "full":
+                        self.context.log.warning("waiting for disk space", reason=error.message)
+                    else:
+                        self.context.log.warning("waiting for a majority of the members")
                 await self.context.clock.sleep(0.2)
 
 

@@ -8,6 +8,7 @@ It owns the keys, their revisions and the watches, and knows no Kubernetes kinds
 - ``watch_stamps``: tells watchers in other processes whether they are behind, without a message
 - ``proposals``, ``commands``: from a request to a command in the log
 - ``disk``: which changes a crash may lose, and which a full disk accepts
+- ``free_space``, ``stall``: measure the disk, and wait for room when a write of the log does not fit
 - ``replication/``, ``raft/``: the members of a group, and the consensus core by which they agree on the log
 - ``log/``, ``errors``: the log on disk, and its errors
 - ``mvcc/``: the state machine, with its history and its watches

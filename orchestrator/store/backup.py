@@ -41,7 +41,7 @@ async def save_offline(path: str, target: Path, keys: Keyring | None = None) -> 
 
 async def load_log_state(path: str, keys: Keyring | None = None, *, only_committed: bool = False) -> StateMachine:
     """The state of the stopped store with the log ``path``. Raises ``LogError``."""
-    log = EncryptedLog(SqliteLog(path), keys)
+    log = EncryptedLog(SqliteLog(path, read_only=True), keys)
     try:
         recovered = await log.open()
         loader = SnapshotLoader()
@@ -82,7 +82,7 @@ async def find_latest_log(paths: Sequence[str]) -> tuple[str, list[LogError]]:
 
 async def read_log_end(path: str) -> tuple[int, int]:
     """The term and the index of the last entry in the log of a stopped store. Raises ``LogError``."""
-    log = SqliteLog(path)
+    log = SqliteLog(path, read_only=True)
     try:
         recovered = await log.open()
     finally:

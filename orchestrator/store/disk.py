@@ -20,8 +20,6 @@ class DiskPolicy:
     """Whether a crash may lose the change, because its writer repeats it within seconds."""
     has_room: Callable[[], bool]
     """Whether the disk has room for new data. It is called for each proposal."""
-    can_append: Callable[[], bool] = lambda: True
-    """Whether the log can still take a deletion while the disk has no room. A failed append would stop the reads."""
 
 
 def build_revision_skip(timestamp: int) -> WriteCommand:

@@ -76,3 +76,7 @@ class LogFailed(LogError):
         self.path = path
         self.operation = operation
         self.reason = reason
+
+
+class LogFull(LogFailed):
+    """A write did not fit on the disk. The log stays usable, and its next append replaces what was written."""

@@ -580,6 +580,8 @@ class StatusReply(msgspec.Struct, frozen=True, array_like=True):
     quota_bytes: int = 0
     full: bool = False
     """Whether the size quota is used up (etcd's NOSPACE alarm)."""
+    stalled: bool = False
+    """Whether the log waits for disk space. The store then accepts no writes, and takes no part in its group."""
 
 
 class StoreStatus(Ask[StatusReply], wire_name="orchestrator.store.protocol.StoreStatus"):

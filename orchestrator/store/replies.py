@@ -9,10 +9,16 @@ from orchestrator.store.mvcc.machine import ApplyResult, CommandDenied
 from orchestrator.store.protocol import LeaseReply
 from orchestrator.store.replication.member import ProposalFailure
 
-FAILURE_MESSAGES = {
-    ProposalFailure.UNKNOWN: "the leader of the store was lost over it: it may or may not have happened",
-    ProposalFailure.UNAVAILABLE: "no leader of the store can be reached, and it has not happened: try again",
+FAILURES = {
+    ProposalFailure.UNKNOWN: ("unknown", "the leader of the store was lost over it: it may or may not have happened"),
+    ProposalFailure.UNAVAILABLE: (
+        "unavailable",
+        "no leader of the store can be reached, and it has not happened: try again",
+    ),
+    ProposalFailure.FULL: ("full", "the disk is full, and it has not happened: free some space"),
+    ProposalFailure.STALLED: ("unknown", "the disk is full, and it may or may not happen: free some space"),
 }
+"""The code and the message of each failure."""
 
 
 def future_callback[T](future: asyncio.Future[T]) -> Callable[[T], None]:
@@ -30,7 +36,7 @@ def resolve_proposal(reply: asyncio.Future[Any], result: ApplyResult | ProposalF
     if reply.done():
         return
     if isinstance(result, ProposalFailure):
-        reply.set_exception(Refused(result.value, FAILURE_MESSAGES[result]))
+        reply.set_exception(Refused(*FAILURES[result]))
     elif isinstance(result.reply, CommandDenied):
         reply.set_exception(Refused(result.reply.code, result.reply.message))
     else:

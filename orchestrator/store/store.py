@@ -3,7 +3,8 @@
 Owns the log, the state machine and the watches. Guarantees: a write is answered after it is durable and applied, in the
 order of arrival; a read sees every write that was answered before it; a watcher is sent the changes of a commit before
 any client can see a later one. If the log fails, the actor crashes without acknowledging the waiting writes, and its
-next incarnation reads the log again. A ``DiskPolicy`` exempts heartbeats from durability.
+next incarnation reads the log again. A full disk is no such failure (see ``stall``). A ``DiskPolicy`` exempts
+heartbeats from durability.
 """
 
 import asyncio
@@ -19,6 +20,7 @@ from orchestrator.health import BackgroundWork
 from orchestrator.keepalive import KeepAliveTimer
 from orchestrator.store.commands import CompactCommand
 from orchestrator.store.disk import DiskPolicy, adds_data, build_revision_skip
+from orchestrator.store.errors import LogFull
 from orchestrator.store.local_access import KeyReader, LocalAccess
 from orchestrator.store.log.deferring_log import DeferringLog
 from orchestrator.store.log.interface import StoreLog
@@ -87,6 +89,7 @@ from orchestrator.store.replication.replica import SINGLE_MEMBER, Replica
 from orchestrator.store.replication.wire import MemberMessage, decode_wire, encode_wire
 from orchestrator.store.replies import await_keep_alive_reply, future_callback, resolve_proposal
 from orchestrator.store.snapshot_file import frame_chunks, write_snapshot_file
+from orchestrator.store.stall import Stall
 from orchestrator.store.watch_stamps import WatchStamps
 
 MAX_WAITING = 8_192
@@ -95,6 +98,8 @@ PROGRESS_SECONDS = 30.0
 """The interval of progress frames. A watcher can request one earlier with a credit of 0."""
 MIN_TIMER_SECONDS = 0.01
 """The shortest timer for the end of a lease. A timer that fired slightly early could otherwise fire endlessly."""
+SNAPSHOT_RETRY_SECONDS = 10.0
+"""The delay before a snapshot that did not fit is considered again."""
 QUOTA = BackgroundWork(
     "store-quota",
     "objects cannot be created or enlarged",
@@ -105,6 +110,20 @@ QUOTA = BackgroundWork(
 DISK_SPACE = BackgroundWork(
     "store-disk",
     "objects cannot be created or enlarged",
+    "free space on the disk of the data directory",
+    min_failures=1,
+    min_seconds=0,
+)
+APPENDS = BackgroundWork(
+    "store-log",
+    "the store of this machine accepts no writes",
+    "free space on the disk of the data directory",
+    min_failures=1,
+    min_seconds=0,
+)
+SNAPSHOTS = BackgroundWork(
+    "store-snapshot",
+    "the store's log keeps growing, because a snapshot is postponed",
     "free space on the disk of the data directory",
     min_failures=1,
     min_seconds=0,
@@ -158,7 +177,9 @@ class Store(Actor):
         self._has_room = True
         self._deferring_log = DeferringLog(log, self._may_defer_entries)
         log = self._deferring_log if disk else log
-        self._replica = Replica(log, group.settings if group else SINGLE_MEMBER, self._send_to_member)
+        self._stall = Stall(self._make_room, self._on_stall_changed)
+        settings = group.settings if group else SINGLE_MEMBER
+        self._replica = Replica(log, settings, self._send_to_member, run_write=self._stall.run_write)
         self._check_seconds = retention.check_seconds
         self._compaction_planner = CompactionPlanner(retention)
         # The number of compactions that were proposed and not answered yet, and the revision of the last one.
@@ -169,6 +190,7 @@ class Store(Actor):
         self._wake = asyncio.Event()
         self._undecodable_count = 0
         self._snapshot: asyncio.Task[None] | None = None
+        self._next_snapshot_time = float("-inf")
         # The time at which the next lease may expire, and the alarm for it.
         self._expiry: tuple[float, Alarm] | None = None
         self._timers: list[KeepAliveTimer] = []
@@ -185,6 +207,8 @@ class Store(Actor):
             tick_seconds=self._group.tick_seconds if self._group else 0.0,
         )
         await self._open_member()
+        self._stall.allow_waiting(clock)
+        APPENDS.report_success()  # The previous instance of this actor may have been stalled.
         self._membership_changer = MembershipChanger(
             self._replica.raft, clock, self._wake.set, self._group.links if self._group else None
         )
@@ -228,8 +252,28 @@ class Store(Actor):
         else:
             DISK_SPACE.report_failure("the disk is full")
 
+    async def _make_room(self) -> None:
+        self._check_room()
+        self._member.withdraw_proposals()
+        await self._replica.log.checkpoint()
+
+    def _on_stall_changed(self) -> None:
+        if self._stall.reason:
+            APPENDS.report_failure(self._stall.reason)
+            self._member.abandon_requests()
+        else:
+            APPENDS.report_success()
+            self._process_due_ticks()
+
+    def _refuse_if_stalled(self) -> None:
+        if reason := self._stall.reason:
+            advice = "objects can still be read" if self._replica.is_sole_voter else "until then, use another member"
+            raise Refused("full", f"{reason}: free some space; {advice}")
+
     def _handle_member_frame(self, frame: bytes) -> None:
         """Handles a message of another member. Ignores an undecodable one: it is damaged or of a newer version."""
+        if self._stall.reason:
+            return
         try:
             message = decode_wire(frame)
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:
@@ -274,8 +318,10 @@ class Store(Actor):
             case RemovedMemberList():
                 return sorted(filter(self._state_machine.config.was_removed, self._state_machine.config.addresses))
             case MemberAdd() | MemberPromote() | MemberRemove():
+                self._refuse_if_stalled()
                 return self.context.later(self._membership_changer.change_membership(message))
             case MoveLeader(member=member):
+                self._refuse_if_stalled()
                 return self.context.later(self._membership_changer.move_leader(member))
             case SaveSnapshot(path=path):
                 return self.context.later(self._save_snapshot(path))
@@ -317,10 +363,9 @@ class Store(Actor):
         """Queues the proposal for the next group commit, which produces its reply."""
         if self._member.queued_proposal_count >= MAX_WAITING:
             raise Refused("busy", f"{MAX_WAITING} proposals wait for the disk: try again")
+        self._refuse_if_stalled()
         if not self._check_room() and adds_data(proposal, self._state_machine.live):
             raise Refused("full", "the disk is full: free some space; objects can still be read and deleted")
-        if not self._has_room and self._disk and not self._disk.can_append():
-            raise Refused("full", "the disk is full: free some space; objects can still be read")
         if isinstance(proposal, Batch):
             proposal = Batch(intern_changes(proposal.changes), proposal.request_id)
         reply: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
@@ -356,8 +401,18 @@ class Store(Actor):
         log = self._replica.log
         if log.needs_checkpoint or not self._member.queued_proposal_count:
             await log.checkpoint()
-        if self._replica.snapshot_due and (self._snapshot is None or self._snapshot.done()):
-            self._snapshot = self.context.task(self._replica.take_snapshot(), "snapshot")
+        is_idle = self._snapshot is None or self._snapshot.done()
+        if is_idle and self._replica.snapshot_due and self.context.clock.monotonic() >= self._next_snapshot_time:
+            self._snapshot = self.context.task(self._take_snapshot(), "snapshot")
+
+    async def _take_snapshot(self) -> None:
+        try:
+            await self._replica.take_snapshot()
+        except LogFull as error:
+            SNAPSHOTS.report_failure(error.reason)
+            self._next_snapshot_time = self.context.clock.monotonic() + SNAPSHOT_RETRY_SECONDS
+        else:
+            SNAPSHOTS.report_success()
 
     def _handle_read(self, query: Get | Range | GetChangesSince) -> Any:
         if self._replica.is_sole_voter or 0 < query.revision <= self._state_machine.revision:
@@ -389,11 +444,13 @@ class Store(Actor):
 
     async def _await_read_index(self) -> None:
         """Returns when this member has applied every write acknowledged before the call. Raises ``Refused``."""
+        self._refuse_if_stalled()
         self._process_due_ticks()
         future: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         self._member.read(future_callback(future))
         self._wake.set()
         if not await future:
+            self._refuse_if_stalled()
             raise Refused("unavailable", "no leader of the store can be reached: try again")
 
     def _handle_watch(self, watch: Watch) -> Any:
@@ -419,6 +476,7 @@ class Store(Actor):
         return WatchReply(self._watches.open(watch, current, missed, empty_prefixes), current, empty_prefixes)
 
     def _handle_keep_alive(self, lease_id: int) -> Any:
+        self._refuse_if_stalled()
         self._process_due_ticks()
         future: asyncio.Future[int | None] = asyncio.get_running_loop().create_future()
         self._member.keep_alive(lease_id, future_callback(future))
@@ -475,7 +533,7 @@ class Store(Actor):
     def _propose_compaction_step(self) -> None:
         """At the quota, a step does not wait for the previous one, so that it precedes the next write in the log."""
         machine = self._state_machine
-        if (self._compactions and not machine.is_over_quota) or not self._member.is_leader:
+        if (self._compactions and not machine.is_over_quota) or not self._member.is_leader or self._stall.reason:
             return
         revision = self._compaction_planner.next_compaction_revision(machine.history, machine.quota_bytes)
         if revision > (self._compaction_revision if self._compactions else 0):
@@ -492,8 +550,9 @@ class Store(Actor):
     # The group
 
     def _process_due_ticks(self) -> None:
-        self._member.process_due_ticks()
-        self._wake.set()
+        if not self._stall.reason:
+            self._member.process_due_ticks()
+            self._wake.set()
 
     def _send_to_member(self, message: MemberMessage) -> None:
         self._notifications.send(message)
@@ -520,10 +579,11 @@ class Store(Actor):
             used_bytes=self._state_machine.history.bytes,
             quota_bytes=self._state_machine.quota_bytes,
             full=self._state_machine.is_over_quota,
+            stalled=bool(self._stall.reason),
         )
 
     def _leader_name(self) -> str:
-        leader = self._replica.raft.leader
+        leader = 0 if self._stall.reason and not self._replica.is_sole_voter else self._replica.raft.leader
         return self._name if self._group is None else self._group.member_name(leader) if leader else ""
 
     def _now_milliseconds(self) -> int:

@@ -196,15 +196,3 @@ async def test_a_snapshot_is_written_only_if_the_disk_has_room(monkeypatch, has_
     async with start_store(log, lambda: has_room) as store:
         await store.ask(Batch([Change("missing", None)]))
     assert (await log.open()).snapshot.index == snapshot_index
-
-
-async def test_deletions_are_refused_and_reads_go_on_when_the_log_has_no_room_either() -> None:
-    has_room = True
-    disk = DiskPolicy(lambda change: False, lambda: has_room, can_append=lambda: False)
-    async with System() as system:
-        store = await system.spawn(child(lambda: Store(MemoryLog(), disk=disk), name="store"))
-        await put(store, "old")
-        has_room = False
-        with pytest.raises(Refused, match=r"objects can still be read$"):
-            await store.ask(Batch([Change("old", None)]))
-        assert await read_values(store) == {"old": b"value"}

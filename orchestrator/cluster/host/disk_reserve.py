@@ -1,11 +1,11 @@
 """A file that reserves room on the disk of the data directory, so that a cluster on a full disk can read and delete."""
 
 import os
-import shutil
 from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.private_files import create_private_directory
+from orchestrator.store.free_space import measure_free_bytes
 
 RESERVE_BYTES = 8 << 20
 """Enough for several starts of the daemon and for deleting some hundred objects."""
@@ -56,12 +56,4 @@ class DiskReserve:
 
 def is_disk_full(directory: Path, needed_bytes: int = FULL_BYTES) -> bool:
     """Whether this user has less than ``needed_bytes``, or no inode, left on the disk of ``directory``."""
-    try:
-        if not hasattr(os, "statvfs"):  # Windows
-            return shutil.disk_usage(directory).free < needed_bytes
-        usage = os.statvfs(directory)
-    except OSError:
-        return False
-    blocks, inodes = (usage.f_bfree, usage.f_ffree) if os.geteuid() == 0 else (usage.f_bavail, usage.f_favail)
-    # A total of 0 means that the file system has no such limit.
-    return bool(usage.f_blocks and blocks * usage.f_frsize < needed_bytes) or bool(usage.f_files and not inodes)
+    return measure_free_bytes(directory) < needed_bytes

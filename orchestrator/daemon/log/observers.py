@@ -83,7 +83,8 @@ class MemberObserver(Actor):
         with suppress(ActorError):  # The store restarts or is busy.
             self._log_members(await self._store.ask(MemberList()))
             status = await self._store.ask(StoreStatus())
-            self._log_leader(status.leader, status.raft_term)
+            if not status.stalled:  # A member with a full disk does not learn who leads.
+                self._log_leader(status.leader, status.raft_term)
         self.context.send_after(MEMBER_CHECK_SECONDS, _CheckMembers())
 
     def _log_members(self, members: list[MemberReply]) -> None:

@@ -47,6 +47,7 @@ _ERROR_BY_STORE_CODE = {
     "lease exists": (FAILED_PRECONDITION, LEASE_EXISTS),
     "unavailable": (UNAVAILABLE, NO_LEADER),
     "unknown": (UNAVAILABLE, LEADER_LOST),
+    "full": (RESOURCE_EXHAUSTED, NO_SPACE),
     "busy": (RESOURCE_EXHAUSTED, BUSY),
 }
 

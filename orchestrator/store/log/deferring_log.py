@@ -57,11 +57,11 @@ class DeferringLog:
             changes = self._count_deferrable_changes(entries)
             self._state = state
             self._last_index = entries[-1].index if entries else self._last_index
-            self._deferred += entries
             if changes and self._deferred_changes + changes <= MAX_DEFERRED_CHANGES:
+                self._deferred += entries
                 self._deferred_changes += changes
             else:
-                await self._flush_entries()
+                await self._flush_entries(entries)
 
     def _count_deferrable_changes(self, entries: list[LogEntry]) -> int:
         """The number of changes in ``entries`` if all of them may be deferred, else 0."""
@@ -73,10 +73,12 @@ class DeferringLog:
         self._deferrable.clear()
         return 0
 
-    async def _flush_entries(self) -> None:
-        entries, self._deferred, self._deferred_changes = self._deferred, [], 0
+    async def _flush_entries(self, new_entries: Iterable[LogEntry] = ()) -> None:
+        """Appends the deferred entries and ``new_entries``. After a failure, the deferred entries still wait."""
+        entries = [*self._deferred, *new_entries]
         self._is_marked_incomplete = False
         await self._log.append(self._state, entries)
+        self._deferred, self._deferred_changes = [], 0
         self._is_marked_incomplete = bool(entries) and self._state.commit < self._last_index
 
     async def save_snapshot(self, position: LogPosition, chunks: Iterable[bytes]) -> None:
@@ -87,6 +89,9 @@ class DeferringLog:
 
     def read_snapshot(self) -> AsyncIterator[bytes]:
         return self._log.read_snapshot()
+
+    async def count_missing_bytes(self, size: int) -> int:
+        return await self._log.count_missing_bytes(size)
 
     async def truncate(self, through: int) -> None:
         await self._log.truncate(through)

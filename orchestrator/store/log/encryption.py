@@ -196,6 +196,9 @@ class EncryptedLog:
                 self._has_outdated_chunks = self._has_outdated_chunks or self._needs_encryption(chunk)
                 yield chunk
 
+    async def count_missing_bytes(self, size: int) -> int:
+        return await self._log.count_missing_bytes(size)
+
     async def truncate(self, through: int) -> None:
         await self._log.truncate(through)
         self._has_outdated_entries = False

@@ -35,8 +35,8 @@ class StoreLog(Protocol):
     """A durable sequence of entries, one snapshot, and the hard state.
 
     A method that changes the log returns when the change would survive a power cut. If it raises ``LogFailed``, the
-    outcome of the change is unknown, and the log must be closed and opened before the next call. Calls must not
-    overlap.
+    outcome of the change is unknown, and the log must be closed and opened before the next call. After ``LogFull``,
+    the call can be repeated instead. Calls must not overlap.
     """
 
     async def open(self) -> RecoveredLog: ...
@@ -53,6 +53,9 @@ class StoreLog(Protocol):
         ``append`` may be called meanwhile: it waits for one chunk at most.
         """
 
+    async def count_missing_bytes(self, size: int) -> int:
+        """How much more space the disk needs for a snapshot of ``size`` bytes; 0 if the snapshot fits."""
+
     def read_snapshot(self) -> AsyncIterator[bytes]:
         """The chunks of the snapshot that ``open`` found or ``save_snapshot`` completed last."""
 
@@ -60,7 +63,7 @@ class StoreLog(Protocol):
         """Removes the entries up to ``through``, which the snapshot covers."""
 
     async def checkpoint(self) -> None:
-        """Does maintenance that would delay an append. Called when nothing waits."""
+        """Does maintenance that would delay an append. Called when nothing waits, and after ``LogFull``."""
 
     @property
     def needs_checkpoint(self) -> bool:

@@ -39,6 +39,9 @@ class MemoryLog:
         for chunk in list(self._chunks):
             yield chunk
 
+    async def count_missing_bytes(self, size: int) -> int:
+        return 0
+
     async def truncate(self, through: int) -> None:
         remaining = [entry for entry in self._entries if entry.index > through]
         self._bytes -= sum(len(entry.payload) for entry in self._entries) - sum(

@@ -2,7 +2,7 @@
 
 import sqlite3
 
-from orchestrator.store.errors import ForeignLog, LogCorrupt, LogFailed, UnknownFormat
+from orchestrator.store.errors import ForeignLog, LogCorrupt, LogFailed, LogFull, UnknownFormat
 from orchestrator.store.log.batch import BatchDamaged
 from orchestrator.store.log.upgrade import Query, upgrade_format
 
@@ -79,4 +79,7 @@ def to_log_error(path: str, operation: str, error: Exception) -> ForeignLog | Lo
         return ForeignLog(path, "not an SQLite file")
     if "malformed" in text or "corrupt" in text:
         return LogCorrupt(path, operation, "a sound SQLite file", text)
+    # The index of the WAL is a mapped file, whose growth fails with an error of its own.
+    if getattr(error, "sqlite_errorcode", 0) in (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_SHMSIZE):
+        return LogFull(path, operation, "the disk is full")
     return LogFailed(path, operation, text)

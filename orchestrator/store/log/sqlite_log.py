@@ -4,6 +4,9 @@ A group commit is one row of ``batches`` (see ``batch``), written in autocommit 
 transaction. It takes one call to the connection's thread, which is shielded: a cancelled caller leaves no transaction
 open. The WAL is checkpointed by ``checkpoint``, never by an append. The file never has a second connection.
 
+On a full disk, a statement is rolled back and raises ``LogFull``. A checkpoint or a snapshot that cannot be completed
+would only take space from the appends, so neither begins unless it fits.
+
 Beside the file are its lock (``.lock``) and the number of the last acknowledged row (``.mark``, see ``watermark``).
 """
 
@@ -12,6 +15,7 @@ import os
 from collections import deque
 from collections.abc import AsyncIterator, Coroutine, Iterable
 from contextlib import suppress
+from itertools import islice, takewhile
 from pathlib import Path
 from typing import Any
 from zlib import crc32
@@ -19,7 +23,8 @@ from zlib import crc32
 from actors.durable.sqlite_lock import SqliteLock
 from actors.patterns.tasks import RequestTasks
 from orchestrator.private_files import create_private_directory, open_private_file, sync_directory
-from orchestrator.store.errors import LogCorrupt, LogFailed
+from orchestrator.store.errors import LogCorrupt, LogFailed, LogFull
+from orchestrator.store.free_space import measure_free_bytes
 from orchestrator.store.log.batch import AppendBatch, BatchDamaged, decode_batch, encode_batch
 from orchestrator.store.log.connection import Connect, InlineWriteConnection, SqliteConnection, connect
 from orchestrator.store.log.file_lock import FileLock
@@ -39,7 +44,12 @@ CHECKPOINT_BYTES = 8 << 20
 """The growth of the WAL after which a checkpoint is made between two appends, even if there is no idle period."""
 RESERVED_BYTES = 16 << 20
 """The initial size of the WAL, if reserved. It needs no more as long as checkpoints can use idle periods."""
-FRAME_BYTES = 4096 + 24
+SPARE_BYTES = 4 << 20
+"""The free space that a snapshot leaves on the disk, so that appends go on."""
+WAL_INDEX_BYTES = 1 << 20
+"""Room for the file in which SQLite indexes the WAL. A reader on a fuller disk keeps that index in memory."""
+PAGE_BYTES = 4096
+FRAME_BYTES = PAGE_BYTES + 24
 """A page in the WAL, with its header."""
 STEP_BYTES = 1 << 20
 """Bytes of the log removed by one statement, which delays the next append by some milliseconds."""
@@ -72,6 +82,7 @@ class SqliteLog:
         connect: Connect = connect,
     ) -> None:
         self.path = os.fspath(path)
+        self._directory = os.path.dirname(os.path.abspath(self.path))
         self.format = FORMAT
         """The format of the file when it was opened. It is upgraded to this version's."""
         self._read_only = read_only
@@ -112,8 +123,13 @@ class SqliteLog:
             acknowledged = await asyncio.to_thread(self._watermark.open)
             tail = await asyncio.to_thread(_find_torn_tail, self.path)
             self._connection = await self._connect(self.path)
+            has_index_file = not self._read_only or measure_free_bytes(self._directory) >= WAL_INDEX_BYTES
+            if not has_index_file:
+                await self._run_query("PRAGMA locking_mode = EXCLUSIVE")
             self.format = await prepare_database(self.path, self._run_query, read_only=self._read_only)
-            self._wal_lock.protect_wal(self.path)
+            await self._run_query(f"PRAGMA journal_size_limit = {RESERVED_BYTES}")
+            if has_index_file:
+                self._wal_lock.protect_wal(self.path)
             recovered = await self._recover_entries(_describe_tail(tail))
             last = self._rows[-1][0] if self._rows else 0
             if last < acknowledged:
@@ -149,15 +165,31 @@ class SqliteLog:
         self._bytes_since_checkpoint += _estimate_wal_bytes(len(data))
 
     async def save_snapshot(self, position: LogPosition, chunks: Iterable[bytes]) -> None:
+        await self._delete_unused_chunks()
+        try:
+            await self._replace_snapshot(position, chunks)
+        except LogFull:
+            with suppress(LogFull):  # The next snapshot deletes them.
+                await self._delete_unused_chunks()
+            raise
+
+    async def _delete_unused_chunks(self) -> None:
+        delete = "DELETE FROM chunks WHERE snapshot != ?"
+        await self._run_write("clearing an unfinished snapshot", delete, (self._snapshot[0],))
+
+    async def _replace_snapshot(self, position: LogPosition, chunks: Iterable[bytes]) -> None:
         row, number = self._snapshot[0] + 1, 0
-        await self._run_write("clearing an unfinished snapshot", "DELETE FROM chunks WHERE snapshot = ?", (row,))
         insert = "INSERT INTO chunks (snapshot, number, seal, data) VALUES (?, ?, ?, ?)"
         chunk_iterator = iter(chunks)
         # On a thread: the time for the first chunk grows with the history. The data that it reads never changes.
         while (chunk := await asyncio.to_thread(next, chunk_iterator, None)) is not None:
             number += 1
+            if await self._count_missing_bytes(len(chunk)):
+                raise LogFull(self.path, "writing a snapshot", "the disk is full")
             await self._run_write("writing a snapshot", insert, (row, number, crc32(chunk), chunk))
             self._bytes_since_checkpoint += _estimate_wal_bytes(len(chunk))
+            if self.needs_checkpoint:  # Otherwise the disk would hold the snapshot twice.
+                await self.checkpoint()
         complete = "INSERT INTO snapshots (id, at, term, chunks, seal) VALUES (?, ?, ?, ?, ?)"
         fields = (row, position.index, position.term, number)
         await self._run_write("completing a snapshot", complete, (*fields, snapshot_checksum(*fields)))
@@ -167,6 +199,26 @@ class SqliteLog:
             step = "DELETE FROM chunks WHERE snapshot = ? AND number <= ?"
             await self._run_write("removing the old snapshot", step, (row - 1, last))
         await self._run_write("removing the old snapshot", "DELETE FROM chunks WHERE snapshot < ?", (row,))
+
+    async def count_missing_bytes(self, size: int) -> int:
+        unused = "SELECT coalesce(sum(length(data)), 0) FROM chunks WHERE snapshot != ?"
+        return await self._count_missing_bytes(size - (await self._run_query(unused, (self._snapshot[0],)))[0][0])
+
+    async def _count_missing_bytes(self, size: int) -> int:
+        """How much more space the disk needs for ``size`` more bytes in the file, which pass through the WAL."""
+        wal_bytes = self._bytes_since_checkpoint + _estimate_wal_bytes(size)
+        wal_growth = max(0, min(wal_bytes, CHECKPOINT_BYTES + STEP_BYTES) - _measure_file(self.path + "-wal"))
+        growth = await self._measure_growth(size) + wal_growth
+        return growth and max(0, growth + SPARE_BYTES - measure_free_bytes(self._directory))
+
+    async def _measure_growth(self, size: int = 0) -> int:
+        """How much the next checkpoint adds to the file if ``size`` more bytes are written before it."""
+        ((pages, free_pages),) = await self._run_query("SELECT * FROM pragma_page_count, pragma_freelist_count")
+        needed: int = pages * PAGE_BYTES + max(0, size - free_pages * PAGE_BYTES)
+        return max(0, needed - _measure_file(self.path))
+
+    async def _fits_checkpoint(self) -> bool:
+        return await self._measure_growth() <= measure_free_bytes(self._directory)
 
     async def read_snapshot(self) -> AsyncIterator[bytes]:
         row, count = self._snapshot
@@ -191,10 +243,8 @@ class SqliteLog:
         # The whole log is removed in one step. Its end may be ahead of the snapshot, so a crash would leave a gap.
         is_whole_log = bool(self._rows) and through > self._rows[-1][1]
         row = step = 0
-        while len(self._rows) > 1 and self._rows[0][1] <= through:
-            row, _, entries, size = self._rows.popleft()
-            self._entries -= entries
-            self._bytes -= size
+        older_rows = islice(self._rows, max(0, len(self._rows) - 1))
+        for row, _, _, size in list(takewhile(lambda batch: batch[1] <= through, older_rows)):
             step += size + ROW_BYTES
             if step >= STEP_BYTES and not is_whole_log:
                 await self._delete_batches_through(row)
@@ -204,11 +254,17 @@ class SqliteLog:
 
     async def _delete_batches_through(self, row: int) -> None:
         await self._run_write("truncating the log", "DELETE FROM batches WHERE id <= ?", (row,))
+        while self._rows[0][0] <= row:
+            _, _, entries, size = self._rows.popleft()
+            self._entries -= entries
+            self._bytes -= size
 
     async def checkpoint(self) -> None:
         if self._bytes_since_checkpoint >= self._checkpoint_idle_bytes:
             self._bytes_since_checkpoint = 0
-            await self._run_write("checkpoint", "PRAGMA wal_checkpoint(PASSIVE)", ())
+            if await self._fits_checkpoint():
+                with suppress(LogFull):  # The WAL still has all pages.
+                    await self._run_write("checkpoint", "PRAGMA wal_checkpoint(PASSIVE)", ())
 
     @property
     def needs_checkpoint(self) -> bool:
@@ -218,12 +274,21 @@ class SqliteLog:
     async def close(self) -> None:
         if self._running:
             await asyncio.wait(self._running)
+        try:
+            # SQLite ends with a checkpoint unless the file is locked, and takes all space if that does not fit.
+            with suppress(LogFailed, *DRIVER_ERRORS):
+                if self._failed is not None or await self._fits_checkpoint():
+                    self._wal_lock.release()
+        finally:
+            await self._close_files()
+
+    async def _close_files(self) -> None:
         connection, self._connection = self._connection, None
-        self._wal_lock.release()
         try:
             if connection is not None:
                 await connection.close()
         finally:
+            self._wal_lock.release()
             self._watermark.close()
             self._lock.release()
 
@@ -299,6 +364,9 @@ class SqliteLog:
                 await self._run_query(sql, parameters)
         except DRIVER_ERRORS as error:
             failure = to_log_error(self.path, operation, error)
+            if isinstance(failure, LogFull):  # A checkpoint lets the next write reuse the WAL.
+                self._bytes_since_checkpoint = max(CHECKPOINT_BYTES, self._checkpoint_idle_bytes)
+                raise failure from error
             self._failed = failure if isinstance(failure, LogFailed) else LogFailed(self.path, operation, str(error))
             raise failure from error
 
@@ -360,9 +428,16 @@ def _preallocate_wal(path: str, size: int) -> None:
         os.close(descriptor)
 
 
+def _measure_file(path: str) -> int:
+    try:
+        return os.stat(path).st_size
+    except FileNotFoundError:
+        return 0
+
+
 def _estimate_wal_bytes(size: int) -> int:
     """The approximate size of a row in the WAL: its pages, and its share of a page of the B-tree above them."""
-    return (size // 4096 + 2) * FRAME_BYTES
+    return (size // PAGE_BYTES + 2) * FRAME_BYTES
 
 
 def _find_torn_tail(path: str) -> WalTail:

@@ -45,21 +45,6 @@ def allocate_wal(path: str, size: int) -> None:
             os.posix_fallocate(file.fileno(), 0, min(size, limit))
 
 
-def has_wal_room(path: str) -> bool:
-    """Whether the last quarter of the file is unused. The frames that are in use have the salts of the header."""
-    try:
-        with open(path, "rb") as file:
-            header = file.read(_HEADER.size)
-            if len(header) < _HEADER.size or not any(header):
-                return bool(header)
-            frame_bytes = FRAME_HEADER_BYTES + _HEADER.unpack(header)[2]
-            frame_count = os.fstat(file.fileno()).st_size // frame_bytes
-            file.seek(_HEADER.size + frame_count * 3 // 4 * frame_bytes)
-            return file.read(FRAME_HEADER_BYTES)[8:16] != header[16:24]
-    except OSError:
-        return False
-
-
 def inspect_wal(data: bytes | memoryview) -> WalTail:
     """Reads a write-ahead log. Raises ``BatchDamaged`` if SQLite would discard something that was synced."""
     used = len(bytes(data).rstrip(b"\0"))

@@ -96,6 +96,13 @@ class RaftLog:
     def unsaved_entries(self) -> list[LogEntry]:
         return self.slice(self.saved + 1, self.last_index)
 
+    def erase(self, index: int) -> LogEntry:
+        """Empties an entry that is not saved, and returns it. No other member may have received it."""
+        assert index > self.saved, f"entry {index} is saved"
+        position = index - self._base.index - 1
+        self._entries[position] = LogEntry(index, self._entries[position].term)
+        return self._entries[position]
+
     def commit_to(self, index: int) -> None:
         if index > self.commit:
             assert index <= self.last_index, f"commit {index} is beyond the end {self.last_index}"

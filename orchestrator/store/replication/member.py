@@ -77,6 +77,10 @@ class ProposalFailure(Enum):
     """The leader was lost while the proposal was pending: it may or may not have been applied."""
     UNAVAILABLE = "unavailable"
     """The proposal was never in a log: it has not been applied and will not be."""
+    FULL = "full"
+    """The disk had no room for the proposal: it has not been applied and will not be."""
+    STALLED = "stalled"
+    """The disk became full while the proposal was pending: it may or may not be applied."""
 
 
 ProposalCallback = Callable[[ApplyResult | ProposalFailure], None]
@@ -261,6 +265,23 @@ class StoreMember:
                         _PendingProposal(self._next_token(), command, None, False, self.replica.raft.term)
                     )
 
+    def withdraw_proposals(self) -> None:
+        """Takes the requests of clients out of an append that did not fit, so that a large one blocks no later one."""
+        appended = self._appended.items()
+        self.replica.erase_unwritten({index for index, operations in appended if operations[-1].callback is not None})
+
+    def abandon_requests(self) -> None:
+        """Answers all pending requests, because the disk is full."""
+        for operations in (self._waiting, self._forwarded.values(), *self._appended.values()):
+            for operation in operations:
+                callback, operation.callback = operation.callback, None
+                if callback is not None:
+                    callback(ProposalFailure.STALLED if operation.forwarded or operation.term else ProposalFailure.FULL)
+        self._waiting.clear()
+        self._forwarded.clear()
+        self._refuse_forwards()
+        self._reads.abandon_reads()
+
     def _next_token(self) -> int:
         self._last_token += 1
         return self._last_token
@@ -295,8 +316,8 @@ class StoreMember:
         for operation in operations or ():
             if operation.term != entry.term:
                 self._retry_proposal(operation, entry_lost=True)
-            elif operation.callback is not None and applied is not None:
-                operation.callback(applied)
+            elif operation.callback is not None:  # An entry without a result was emptied on a full disk.
+                operation.callback(ProposalFailure.FULL if applied is None else applied)
         if applied is not None:
             if self.is_leader and isinstance(applied.reply, LeaseReply):
                 self.deadlines.set(applied.reply.lease, self._now() + applied.reply.ttl_seconds)

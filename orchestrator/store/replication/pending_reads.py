@@ -93,6 +93,14 @@ class PendingReads:
         for token, read in list(self._reads.items()):
             self._tick_read(token, read)
 
+    def abandon_reads(self) -> None:
+        """Fails all pending reads and renewals."""
+        reads = [*self._reads.values(), *filter(None, [self._batched])]
+        self._reads, self._batched = {}, None
+        for read in reads:
+            for callback in read.callbacks:
+                callback(None)
+
     def resend_requests(self) -> None:
         """Repeats the open requests to a new leader."""
         for token, read in list(self._reads.items()):

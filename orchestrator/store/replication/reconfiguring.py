@@ -10,7 +10,7 @@ from orchestrator.store.raft.core import NotLeader, Raft
 from orchestrator.store.replication.group import MemberLinks
 from orchestrator.store.replication.member import ProposalFailure
 from orchestrator.store.replication.membership import MembershipChange, apply_membership_change, check_majority
-from orchestrator.store.replies import FAILURE_MESSAGES
+from orchestrator.store.replies import FAILURES
 
 CHANGE_TIMEOUT_SECONDS = 10.0
 """How long a change of the members may take to be committed."""
@@ -46,7 +46,7 @@ class MembershipChanger:
         await self._wait_until(lambda: raft.log.commit >= index or raft.term != term)
         # A later leader may have committed another entry at this index.
         if raft.log.commit < index or (raft.term != term and raft.log.term_at(index) != term):
-            raise Refused(ProposalFailure.UNKNOWN.value, FAILURE_MESSAGES[ProposalFailure.UNKNOWN])
+            raise Refused(*FAILURES[ProposalFailure.UNKNOWN])
 
     async def move_leader(self, member: int) -> None:
         raft = self._raft

@@ -5,12 +5,14 @@ The consensus core decides what to write, send and apply. This module does it, i
 """
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Container, Iterator
+from functools import partial
 
 import msgspec
 
 from orchestrator.store.commands import Command, decode_command, encode_command
-from orchestrator.store.errors import LogRolledBack, UnknownCommand
+from orchestrator.store.errors import LogFull, LogRolledBack, UnknownCommand
+from orchestrator.store.free_space import format_mebibytes
 from orchestrator.store.log.interface import RecoveredLog, StoreLog
 from orchestrator.store.mvcc.machine import ApplyResult, StateMachine
 from orchestrator.store.mvcc.snapshot import SnapshotLoader, dump_snapshot
@@ -56,6 +58,8 @@ SendToPeer = Callable[[RaftWire], None]
 AppliedEntries = list[tuple[LogEntry, ApplyResult | None]]
 """The applied entries in order. An entry of Raft itself has no result: the first of a term, or a membership."""
 AppliedCallback = Callable[[Ready, AppliedEntries], None]
+LogWrite = Callable[[], Awaitable[None]]
+"""A write to the log that can be repeated after ``LogFull``."""
 
 
 def _discard_message(message: RaftWire) -> None:
@@ -65,7 +69,8 @@ def _discard_message(message: RaftWire) -> None:
 class Replica:
     """One member's log, Raft core and state machine.
 
-    One task calls ``process_ready``. The other inputs may arrive while that task waits for the disk.
+    One task calls ``process_ready``. The other inputs may arrive while that task waits for the disk. ``run_write``
+    runs each write of that task, and may repeat it until the disk has room.
     """
 
     def __init__(
@@ -75,6 +80,7 @@ class Replica:
         send: SendToPeer = _discard_message,
         *,
         retained_entries: int = RETAINED_ENTRIES,
+        run_write: Callable[[LogWrite], Awaitable[None]] = lambda write: write(),
     ) -> None:
         self.log = log
         self.settings = settings
@@ -84,10 +90,13 @@ class Replica:
         self.torn_tail = ""
         """Describes the incomplete data that was cut off the log's end on opening. None of it was acknowledged."""
         self._send = send
+        self._run_write = run_write
         # Created by ``open``.
         self.raft: Raft
         # The commands that this member proposed, by index, with their terms. They need not be decoded again.
         self._proposed: dict[int, tuple[int, Command]] = {}
+        # The entries of the append that is under way.
+        self._unwritten: list[LogEntry] = []
         self._snapshot_bytes = 0
         # The size of the keys and the history when the last snapshot was taken.
         self._snapshot_state_bytes = 0
@@ -161,6 +170,15 @@ class Replica:
             self._proposed[index] = (raft.term, command)
         return first
 
+    def erase_unwritten(self, indexes: Container[int]) -> None:
+        """Empties these entries of a failed append before it is repeated, unless another member may have them."""
+        log = self.raft.log
+        if log.config.members == (self.settings.member,) and log.config_index <= log.commit:
+            for position, entry in enumerate(self._unwritten):
+                if entry.index in indexes:
+                    self._proposed.pop(entry.index, None)
+                    self._unwritten[position] = log.erase(entry.index)
+
     # Outputs
 
     async def process_ready(self, on_applied: AppliedCallback, on_restored: Callable[[], None]) -> bool:
@@ -179,7 +197,9 @@ class Replica:
             on_restored()
         on_applied(ready, [(entry, self._apply_entry(entry)) for entry in ready.committed])
         if ready.must_write and (ready.entries or ready.restore is None):
-            await self.log.append(ready.state, ready.entries)
+            self._unwritten = ready.entries
+            await self._run_write(partial(self.log.append, ready.state, ready.entries))
+            self._unwritten = []
         self._send_messages(ready.messages)
         self.raft.advance(ready)
         if ready.committed:
@@ -194,7 +214,11 @@ class Replica:
         return log.rewrite or log.entries >= SNAPSHOT_ENTRIES or log.bytes >= max(SNAPSHOT_BYTES, self._snapshot_bytes)
 
     async def take_snapshot(self) -> None:
-        """Writes the current state, then removes the entries that led to it. Commits continue meanwhile."""
+        """Writes the current state, then removes the entries that led to it. Commits continue meanwhile.
+
+        Raises ``LogFull`` if the snapshot does not fit.
+        """
+        await self._require_room(self.machine.history.bytes)
         position = self._applied_position()
         chunks = dump_snapshot(self.machine)
         size, state_bytes = 0, self.machine.history.bytes
@@ -253,6 +277,10 @@ class Replica:
 
     # The disk
 
+    async def _require_room(self, snapshot_bytes: int) -> None:
+        if missing := await self.log.count_missing_bytes(snapshot_bytes):
+            raise LogFull("the log", "writing a snapshot", f"the disk is full: it lacks {format_mebibytes(missing)}")
+
     async def _load_snapshot(self) -> None:
         loader = SnapshotLoader()
         async for chunk in self.log.read_snapshot():
@@ -268,7 +296,12 @@ class Replica:
         assert received.position == position, (
             f"the snapshot at {position.index} is the one at {received.position.index}"
         )
-        await self.log.save_snapshot(position, iter(received.chunks))
+
+        async def save_snapshot() -> None:
+            await self._require_room(sum(map(len, received.chunks)))
+            await self.log.save_snapshot(position, iter(received.chunks))
+
+        await self._run_write(save_snapshot)
         # The commit index must not exceed the snapshot: later entries are written afterwards, and the power may fail
         # before.
         await self._clear_log(HardState(ready.state.term, ready.state.vote, position.index))
@@ -282,8 +315,8 @@ class Replica:
 
     async def _clear_log(self, state: HardState) -> None:
         """Removes all entries. The hard state stays, in a batch of its own."""
-        await self.log.append(state, [])
-        await self.log.truncate(MAX_INDEX)
+        await self._run_write(partial(self.log.append, state, []))
+        await self._run_write(partial(self.log.truncate, MAX_INDEX))
 
     # The wire
 

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.store.errors import LogFull
 from orchestrator.store.errors import ForeignLog, LogCorrupt, LogFailed, LogLocked, UnknownFormat
 from orchestrator.store.log.interface import RecoveredLog
 from orchestrator.store.log.schema import FORMAT
@@ -212,16 +213,24 @@ async def test_a_damaged_snapshot_is_refused(log: SqliteLog) -> None:
         [chunk async for chunk in log.read_snapshot()]
 
 
-async def test_a_full_disk_fails_the_append_and_every_one_after_it(log: SqliteLog) -> None:
+async def test_an_append_that_does_not_fit_leaves_the_log_usable(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 1))
     ((pages,),) = await log._run_query("PRAGMA page_count")
     await log._run_query(f"PRAGMA max_page_count = {pages}")
     large = LogEntry(2, 1, b"x" * 100_000)
-    with pytest.raises(LogFailed, match="append failed: database or disk is full"):
+    with pytest.raises(LogFull, match="append failed: the disk is full"):
         await log.append(HardState(1, 1, 1), [large])
-    with pytest.raises(LogFailed):
-        await log.append(HardState(1, 1, 1), entries(2, 2))
-    assert (await reopen(log)).entries == entries(1, 1)
+    await log.append(HardState(1, 1, 1), entries(2, 2))
+    assert (await reopen(log)).entries == entries(1, 2)
+
+
+async def test_any_other_failure_fails_every_later_append(log: SqliteLog) -> None:
+    await log._run_query("PRAGMA query_only = ON")
+    with pytest.raises(LogFailed, match="readonly"):
+        await log.append(HardState(1, 1, 0), entries(1, 1))
+    await log._connection.execute_fetchall("PRAGMA query_only = OFF")
+    with pytest.raises(LogFailed, match="readonly"):
+        await log.append(HardState(1, 1, 0), entries(1, 1))
 
 
 async def test_a_cancelled_append_leaves_no_open_transaction(log: SqliteLog) -> None:

@@ -124,6 +124,9 @@ class SimulatedLog:
         for chunk in list(self._chunks):
             yield chunk
 
+    async def count_missing_bytes(self, size: int) -> int:
+        return 0
+
     async def truncate(self, through: int) -> None:
         await DiskDelay(0.2 + self._rng.random())
         while len(self._rows) > 1 and self._rows[0].last <= through:
