@@ -10,6 +10,7 @@ from orchestrator.apiserver.aggregation.definition import AggregatedApi, Aggrega
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.client.nodes.requests import NodeRequest
 from orchestrator.client.protocol import ClientRequest, Identity, Request, RequestOrigin, Target
+from orchestrator.store.archive.protocol import HistoryGap
 
 
 class Authenticated(msgspec.Struct, frozen=True, array_like=True):
@@ -66,7 +67,7 @@ class History(msgspec.Struct, frozen=True, array_like=True):
     """An object's ``versions``, the oldest first; or ``status``, the error response.
 
     Older versions may exist before the revision ``next``; 0 means that there are none. ``withheld`` says why the values
-    of a Secret are masked, if they are.
+    of a Secret are masked, if they are. ``gaps`` are all gaps of the history in which the object may have changed.
     """
 
     versions: list[PastVersion] = []
@@ -74,6 +75,7 @@ class History(msgspec.Struct, frozen=True, array_like=True):
     status: dict[str, Any] | None = None
     next: int = 0
     withheld: str = ""
+    gaps: list[HistoryGap] = []
 
 
 class ReadHistory(Ask[History], wire_name="orchestrator.apiserver.door_messages.ReadHistory"):
@@ -108,6 +110,8 @@ class Timeline(msgspec.Struct, frozen=True, array_like=True):
     next: int = 0
     is_restricted: bool = False
     """Whether the caller may not list every resource. It does not reveal whether hidden changes exist."""
+    gaps: list[HistoryGap] = []
+    """The gaps of the history among the revisions that this page covers."""
 
 
 class ReadTimeline(Ask[Timeline], wire_name="orchestrator.apiserver.door_messages.ReadTimeline"):

@@ -519,11 +519,13 @@ class GetKeyChanges(Ask[list[CommittedChange]], wire_name="orchestrator.store.pr
     """The last ``limit`` changes of ``key`` before the revision ``before`` (0: all), the newest first.
 
     The last one may lack time and cause: it is older than the kept history, but was still the current value.
+    The reply ends with the change at which the values reach ``max_bytes`` (0: no limit).
     """
 
     key: str
     before: int = 0
     limit: int = 100
+    max_bytes: int = 0
 
 
 class GetChangesUntil(Ask[list[CommittedChange]], wire_name="orchestrator.store.protocol.Until"):

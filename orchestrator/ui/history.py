@@ -1,7 +1,7 @@
 """The recorded changes: those of one object (``/podium/v1/history``), and those of all (``/podium/v1/timeline``).
 
 ``limit`` and ``before`` (a revision) select a page of them. ``next`` in the response is the ``before`` of the next
-page; 0: there is none.
+page; 0: there is none. ``gaps`` lists the periods whose changes are missing, if there are any.
 """
 
 from urllib.parse import unquote
@@ -19,6 +19,7 @@ from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.apiserver.http.query import parse_boolean, parse_integer
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.client.protocol import Target
+from orchestrator.store.archive.protocol import HistoryGap
 from orchestrator.ui.responses import json_response
 from orchestrator.ui.versions import encode_version
 
@@ -45,7 +46,7 @@ async def serve_history(exchange: Exchange) -> web.Response:
     versions = [encode_version(version) for version in history.versions]
     if parse_boolean(request.query.get("encoded") or "false"):
         versions = [version | {"object": orjson.dumps(version["object"]).decode()} for version in versions]
-    page = {"exists": history.exists, "versions": versions, "next": history.next}
+    page = {"exists": history.exists, "versions": versions, "next": history.next} | _encode_gaps(history.gaps)
     return json_response(page | {"withheld": history.withheld} if history.withheld else page)
 
 
@@ -67,6 +68,7 @@ async def serve_timeline(exchange: Exchange) -> web.Response:
     for collection in dict.fromkeys(msgspec.structs.replace(change.target, name="") for change in timeline.changes):
         audit_additional_read(exchange.server.api, collection)
     page = {"changes": [_encode_change(change) for change in timeline.changes], "next": timeline.next}
+    page |= _encode_gaps(timeline.gaps)
     return json_response(page | {"restricted": True} if timeline.is_restricted else page)
 
 
@@ -93,6 +95,14 @@ def _encode_change(change: PastChange) -> Object:
         "name": target.name,
         "path": target.path,
     }
+
+
+def _encode_gaps(gaps: list[HistoryGap]) -> Object:
+    encoded = [
+        {"after": after, "until": until, "began": rfc3339_micro(began / 1000), "ended": rfc3339_micro(ended / 1000)}
+        for after, until, began, ended in map(msgspec.structs.astuple, gaps)
+    ]
+    return {"gaps": encoded} if encoded else {}
 
 
 def _parse_limit(request: web.BaseRequest) -> int:

@@ -19,7 +19,8 @@ from orchestrator.apiserver.resource_lookup import resolve_resource
 from orchestrator.apiserver.storage import STORE_SECONDS, StoreClient
 from orchestrator.apiserver.versions import convert_stored_object, get_conversion
 from orchestrator.client.protocol import Request, Verb
-from orchestrator.store.archive.protocol import UNUSABLE, RecorderRequest
+from orchestrator.store.archive.protocol import UNUSABLE, HistoryGap, ListGaps, RecorderRequest
+from orchestrator.store.mvcc.recent_changes import measure_change
 from orchestrator.store.protocol import CommittedChange, GetChangesUntil, GetKeyChanges, StoreRequest
 
 MAX_VERSIONS = 200
@@ -61,25 +62,30 @@ async def read_history(
         return History(status=refused.status)
     key = object_key(target.group, target.resource, target.namespace, target.name)
     exists = (await storage.get([key])).values[0] is not None
-    collector = VersionCollector(min(request.limit, MAX_VERSIONS), status=request.status)
+    limit = min(request.limit, MAX_VERSIONS)
+    collector = VersionCollector(limit, status=request.status)
     before, searched = request.before, 0
     while not collector.is_full and searched < MAX_SEARCHED:
-        page = await query_history(storage.store, recorder, GetKeyChanges(key, before, PAGE))
+        # The pages grow only while versions are skipped.
+        query = GetKeyChanges(key, before, min(PAGE, max(limit + 1, searched)), MAX_RESPONSE_BYTES + 1)
+        page = await query_history(storage.store, recorder, query)
         page = [change for change in page if change.revision >= first_revision]
         collector.add_versions(page)
-        if len(page) < PAGE:
+        if len(page) < query.limit and sum(map(measure_change, page)) < query.max_bytes:
             before = 0
             break
-        before, searched = page[-1].revision, searched + PAGE
+        before, searched = page[-1].revision, searched + len(page)
     versions: list[PastVersion] = []
-    async for changes in iter_slices(collector.versions[::-1], _measure_version):
+    async for changes in iter_slices(collector.versions[::-1], measure_change):
         versions += (_build_past_version(resource, change) for change in changes)
     withheld = await visibility.explain_hidden_values(attributes, versions[0].revision) if versions else ""
     if withheld:
         from orchestrator.apimachinery.display.secret_masking import mask_secret_history  # Not needed for a start.
 
         mask_secret_history({f"revision {version.revision}": version.object for version in versions})
-    return History(versions, exists, next=versions[0].revision if collector.is_full else before, withheld=withheld)
+    gaps = [gap for gap in await list_gaps(recorder, key) if gap.until >= first_revision]
+    before = versions[0].revision if collector.is_full else before
+    return History(versions, exists, next=before, withheld=withheld, gaps=gaps)
 
 
 class VersionCollector:
@@ -113,16 +119,12 @@ class VersionCollector:
                 return
             content = version.revision if self._status else _get_content_without_status(version)
             if content == self._last_content:
-                self._collected_bytes -= _measure_version(self._collected.pop())
+                self._collected_bytes -= measure_change(self._collected.pop())
             self._collected.append(version)
-            self._collected_bytes += _measure_version(version)
+            self._collected_bytes += measure_change(version)
             self._last_content = content
             if self._collected_bytes > MAX_RESPONSE_BYTES:
                 self._limit = min(self._limit, max(MIN_VERSIONS, len(self._collected) - 1))
-
-
-def _measure_version(version: CommittedChange) -> int:
-    return sum(len(part) for part in version.value.parts)
 
 
 def _get_content_without_status(version: CommittedChange) -> object:
@@ -148,6 +150,16 @@ async def query_history(
             return changes
     changes = await store.ask(query, STORE_SECONDS)
     return changes
+
+
+async def list_gaps(recorder: Ref[RecorderRequest] | None, key: str = "") -> list[HistoryGap]:
+    """See ``ListGaps``. Without a recorder there are none, because the store's own history is continuous."""
+    try:
+        return [] if recorder is None else await recorder.ask(ListGaps(key), STORE_SECONDS)
+    except Refused as refused:
+        if refused.code != UNUSABLE:
+            raise
+        return []
 
 
 def get_writer_and_cause(change: CommittedChange) -> tuple[str, int]:

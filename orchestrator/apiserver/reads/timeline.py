@@ -6,7 +6,7 @@ from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.frontend_messages import PastChange, ReadTimeline, Timeline
 from orchestrator.apiserver.keys import resource_prefix, split_key
-from orchestrator.apiserver.reads.history import get_writer_and_cause, query_history
+from orchestrator.apiserver.reads.history import get_writer_and_cause, list_gaps, query_history
 from orchestrator.apiserver.reads.visibility import HistoryVisibility, fits_scope
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.client.protocol import Target, Verb
@@ -46,6 +46,7 @@ async def read_timeline(
     }
     newest = (await storage.get([])).revision
     last = min(request.before - 1, newest) if request.before else newest
+    gaps = [gap for gap in await list_gaps(recorder) if request.after < gap.until and gap.after < last]
     changes: list[PastChange] = []
     searched = 0
     visibility = HistoryVisibility(storage, recorder, authorizer, request.identity)
@@ -57,7 +58,8 @@ async def read_timeline(
         for change in page:
             full = len(changes) >= min(request.limit, MAX_CHANGES) or searched >= MAX_SEARCHED
             if full and change.revision <= last:
-                return Timeline(changes, change.revision + 1, is_restricted)
+                covered_gaps = [gap for gap in gaps if gap.after >= change.revision]
+                return Timeline(changes, change.revision + 1, is_restricted, covered_gaps)
             last, searched = change.revision - 1, searched + 1
             if not _matches_timeline_request(change, request):
                 continue
@@ -73,7 +75,7 @@ async def read_timeline(
                 by, _ = get_writer_and_cause(change)
                 verb = await _find_change_verb(storage, recorder, change)
                 changes.append(PastChange(change.revision, change.at / 1000, by, verb, resource.kind, target))
-    return Timeline(changes, is_restricted=is_restricted)
+    return Timeline(changes, is_restricted=is_restricted, gaps=gaps)
 
 
 def _matches_timeline_request(change: CommittedChange, request: ReadTimeline) -> bool:

@@ -3,12 +3,12 @@
 import argparse
 import json
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from orchestrator.apimachinery.differences import describe_differences
 from orchestrator.apimachinery.display.secret_masking import mask_secret, mask_secret_versions
-from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
+from orchestrator.apimachinery.timestamps import format_short_duration, parse_time, rfc3339
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import point_in_time
@@ -55,12 +55,19 @@ def run(options: argparse.Namespace) -> int:
             return 0
         title = resource.format_name(name)
         if not versions:
-            raise CommandError(f"{title} is unknown, or was deleted before the recorded history")
-        print(
-            "\n".join(format_history(versions, session.now, status=options.status, show_secrets=options.show_secrets))
+            raise CommandError(explain_unknown_object(title, document))
+        gaps = document.get("gaps", ())
+        lines = format_history(
+            versions, session.now, status=options.status, show_secrets=options.show_secrets, gaps=gaps
         )
+        print("\n".join(lines))
         if not document["exists"]:
-            print(f"{title} was deleted since; `podium undelete {shlex.quote(title)}` creates it again")
+            command = f"podium undelete {shlex.quote(title)}"
+            if find_later_gap(document):
+                revision = versions[-1]["revision"]
+                print(f"{title} was deleted since; `{command} --revision {revision}` creates its last recorded version")
+            else:
+                print(f"{title} was deleted since; `{command}` creates it again")
     return 0
 
 
@@ -72,14 +79,14 @@ def fetch_history(
     *,
     status: bool = True,
     needs_values: bool = False,
+    before: int = 0,
 ) -> Object:
     """The newest ``limit`` versions, oldest first. ``status=False`` omits versions that changed only the status.
 
-    With ``needs_values``, a Secret whose values the server has masked raises ``CommandError``.
+    ``before`` is a revision (0: none). With ``needs_values``, a Secret whose values are masked raises ``CommandError``.
     """
     path = resource.build_path(session.resolve_namespace(resource), name)
     versions: list[Object] = []
-    before = 0
     while True:
         query: Query = {"path": path, "limit": limit - len(versions), "status": str(status).lower(), "before": before}
         try:
@@ -94,7 +101,24 @@ def fetch_history(
         versions = page["versions"] + versions
         before = page["next"]
         if not before or len(versions) >= limit:
-            return {"exists": page["exists"], "versions": versions}
+            gaps = {"gaps": page["gaps"]} if "gaps" in page else {}
+            return {"exists": page["exists"], "versions": versions} | gaps
+
+
+def find_later_gap(history: Object) -> Object | None:
+    """The first gap that may hide a version after the newest one in ``history``."""
+    newest = history["versions"][-1]["revision"]
+    return next((gap for gap in history.get("gaps", ()) if gap["after"] >= newest), None)
+
+
+def describe_gap(gap: Object) -> str:
+    began, ended = (rfc3339(parse_time(gap[end])) for end in ("began", "ended"))
+    return f"the changes between revision {gap['after']} ({began}) and {gap['until']} ({ended}) were not recorded"
+
+
+def explain_unknown_object(title: str, history: Object) -> str:
+    gaps = "".join(f", or existed only in a gap: {describe_gap(gap)}" for gap in history.get("gaps", ())[-1:])
+    return f"{title} is unknown, or was deleted before the recorded history{gaps}"
 
 
 def mask_history(history: Object) -> Object:
@@ -104,14 +128,20 @@ def mask_history(history: Object) -> Object:
 
 
 def format_history(
-    versions: list[Object], now: float, *, status: bool = False, show_secrets: bool = False
+    versions: list[Object], now: float, *, status: bool = False, show_secrets: bool = False, gaps: Sequence[Object] = ()
 ) -> Iterator[str]:
     """Lines for each version and its changed fields. The oldest version has no predecessor, so it shows no fields.
 
-    Changes of the object's status are shown only if ``status`` is true.
+    Changes of the object's status are shown only if ``status`` is true. Each gap after the oldest version has a line.
     """
     before: Object | None = None
+    pending_gaps = [gap for gap in gaps if gap["until"] >= versions[0]["revision"]]
     for version in versions:
+        while pending_gaps and pending_gaps[0]["after"] < version["revision"]:
+            gap = pending_gaps.pop(0)
+            yield f"gap: {describe_gap(gap)}"
+            if version["revision"] > gap["until"]:  # The object was deleted in the gap.
+                before = None
         obj = {name: value for name, value in version["object"].items() if status or name != "status"}
         deleted = version.get("deleted")
         changed = (
@@ -128,6 +158,7 @@ def format_history(
         yield from (f"  {line}" for line in changed[:MAX_FIELDS_PER_CHANGE])
         if len(changed) > MAX_FIELDS_PER_CHANGE:
             yield f"  and {len(changed) - MAX_FIELDS_PER_CHANGE} more fields"
+    yield from (f"gap: {describe_gap(gap)}" for gap in pending_gaps)
 
 
 def get_write_time(obj: Object) -> str:

@@ -8,7 +8,8 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.verb.history import fetch_history
+from orchestrator.cli.verb.history import describe_gap, explain_unknown_object, fetch_history, find_later_gap
+from orchestrator.cli.verb.undelete_volumes import find_retained_volume, require_volume_files, reserve_volume
 
 Object = dict[str, Any]
 SET_BY_SERVER = (
@@ -29,6 +30,9 @@ SET_BY_SERVER = (
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="+", help="deployment/web · configmap settings")
     parser.add_argument(
+        "--revision", type=int, metavar="R", help="create the version with this revision instead of the last one"
+    )
+    parser.add_argument(
         "--dry-run",
         action="store_const",
         const="server",
@@ -42,14 +46,38 @@ def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
         resource, name = words.select_one_object(session, options.what)
         title = resource.format_name(name)
-        history = fetch_history(session, resource, name, 1, needs_values=True)
-        if history["exists"]:
-            raise CommandError(f"{title} exists; `podium history {shlex.quote(title)}` shows what it was")
-        if not history["versions"]:
-            raise CommandError(f"{title} is unknown, or was deleted before the recorded history")
-        session.create(resource, build_recreatable_copy(history["versions"][-1]["object"]))
+        if options.revision is not None and options.revision < 1:
+            raise CommandError(f"--revision: expected a revision of `podium history`, found {options.revision}", code=2)
+        before = options.revision + 1 if options.revision else 0
+        history = fetch_history(session, resource, name, 1, needs_values=True, before=before)
+        obj = choose_version(title, history, options.revision)
+        if (obj["apiVersion"], obj["kind"]) == ("v1", "PersistentVolume"):
+            require_volume_files(obj)
+        is_claim = (obj["apiVersion"], obj["kind"]) == ("v1", "PersistentVolumeClaim")
+        if is_claim and (volume := find_retained_volume(session, obj)):
+            reserve_volume(session, volume)
+        session.create(resource, build_recreatable_copy(obj))
         print(f"{title} created again{' (dry run)' if options.dry_run != 'none' else ''}")
     return 0
+
+
+def choose_version(title: str, history: Object, revision: int | None) -> Object:
+    """The object at ``revision``, or else its last version. Raises ``CommandError`` if that is not known."""
+    listing = f"`podium history {shlex.quote(title)}`"
+    if history["exists"]:
+        raise CommandError(f"{title} exists; {listing} shows what it was")
+    if not history["versions"]:
+        if revision:
+            raise CommandError(f"{title} has no recorded version at revision {revision}; {listing} lists them")
+        raise CommandError(explain_unknown_object(title, history))
+    version, gap = history["versions"][-1], find_later_gap(history)
+    if gap and (not revision or gap["after"] < revision):
+        raise CommandError(
+            f"a later version of {title} may be lost in a gap of the history: {describe_gap(gap)}. "
+            f"To create the last version before the gap, use --revision {version['revision']}"
+        )
+    obj: Object = version["object"]
+    return obj
 
 
 def build_recreatable_copy(obj: Object) -> Object:

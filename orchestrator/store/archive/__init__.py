@@ -6,6 +6,7 @@ no Kubernetes kinds. It imports ``actors`` and the store's protocol. The modules
 
 - ``retention``: the limits of age and size
 - ``protocol``, ``recorder``: the messages, and the actor that handles them
+- ``unrecorded``: reads the changes that could not be written yet from the store
 - ``files``: the folder of segments: which one has a revision, and which are removed
 - ``segment``, ``blocks``: one file, and its compressed and encrypted parts
 """

@@ -4,10 +4,11 @@ Each segment begins with the whole state, so any number of old ones can be remov
 thread, one at a time.
 """
 
+import errno
 import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from itertools import islice
+from itertools import islice, pairwise
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -15,11 +16,13 @@ from msgspec.structs import replace
 from orchestrator.apimachinery.timestamps import is_clock_unset, rfc3339
 from orchestrator.private_files import create_private_directory
 from orchestrator.store.archive.blocks import BlockCodec, decode_changes
-from orchestrator.store.archive.protocol import HistoryPoint
+from orchestrator.store.archive.protocol import HistoryGap, HistoryPoint
 from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.archive.segment import ArchiveSegment
 from orchestrator.store.errors import UnknownFormat
+from orchestrator.store.free_space import format_mebibytes, measure_free_bytes
 from orchestrator.store.mvcc.fields import fields_match
+from orchestrator.store.mvcc.recent_changes import take_key_changes
 from orchestrator.store.protocol import CommittedChange, Range, RangeReply, Value, take_page
 
 TARGET_SEGMENTS = 16
@@ -28,6 +31,8 @@ STATE_SHARE = 3
 """A segment is at least this many times as large as its state, so that the changes get most of the room."""
 SPARE_BYTES = 6 << 20
 """The disk space reserved for the next changes: a transaction, its copy in SQLite's write-ahead log, and the index."""
+MIN_FREE_BYTES = 12 << 20
+"""The free space that the history leaves on the disk. It exceeds the reserve that the store gives up on a full disk."""
 LOOKUP_BATCH_KEYS = 512
 """The number of keys that are looked up together, so that each block is read once for all of them."""
 DISK_ERROR_CODES = (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR, sqlite3.SQLITE_CANTOPEN)
@@ -54,6 +59,8 @@ class ArchiveFiles:
         self._segments: list[ArchiveSegment] = []
         self._incomplete: ArchiveSegment | None = None
         """The segment whose state is not complete yet."""
+        self._abandoned_bytes = 0
+        """The disk space that the last segment needed when it was abandoned."""
         self.damaged: list[str] = []
         """The files that were set aside when the folder was opened, with the reasons."""
 
@@ -103,8 +110,8 @@ class ArchiveFiles:
 
     def begin_segment(self, revision: int, timestamp: int) -> None:
         """Begins a segment with the state at ``revision``. It counts as the newest only after ``complete_segment``."""
-        if self._incomplete is not None:
-            self._incomplete.delete()
+        self.abandon_segment()
+        self._require_room(self._abandoned_bytes)
         timestamp = self._replace_unset_time(timestamp)
         path = self._folder / f"{revision:020}.sqlite"
         if self._segments and self._segments[-1].path == path:
@@ -115,10 +122,12 @@ class ArchiveFiles:
         """Adds the next values of the state, in order of their keys. Raises ``ArchiveTooSmall``."""
         assert self._incomplete is not None, "a segment was begun"
         self.enforce_retention(self._incomplete.timestamp)
+        size = sum(len(part) for value in values for part in value.parts)
+        self._abandoned_bytes = self._incomplete.size + 2 * size
+        self._require_room(2 * size)
         self._incomplete.add_state(values)
         if self._incomplete.state_bytes > self._retention.bytes // MIN_STATE_COPIES:
-            self._incomplete.delete()
-            self._incomplete = None
+            self.abandon_segment()
             raise ArchiveTooSmall(
                 f"expected room for {MIN_STATE_COPIES} copies of the state, "
                 f"found {self._retention.bytes >> 20} MiB: allow more"
@@ -130,11 +139,22 @@ class ArchiveFiles:
         if self._segments:
             self._segments[-1].finish()
         self._segments.append(self._incomplete)
-        self._incomplete = None
+        self._incomplete, self._abandoned_bytes = None, 0
+
+    def abandon_segment(self) -> None:
+        """Deletes the segment that was begun and not completed, if there is one."""
+        incomplete, self._incomplete = self._incomplete, None
+        if incomplete is not None:
+            incomplete.delete()
+
+    def _require_room(self, size: int) -> None:
+        if (missing := size + MIN_FREE_BYTES - measure_free_bytes(self._folder)) > 0:
+            raise OSError(errno.ENOSPC, f"the disk is full: it lacks {format_mebibytes(missing)}")
 
     def append(self, encoded: bytes, through: int, now: int) -> None:
         """Adds the changes of a ``ChangesSinceReply``. ``now``: Unix milliseconds."""
         self.enforce_retention(now)
+        self._require_room(2 * len(encoded))  # SQLite's write-ahead log has a copy.
         changes = decode_changes(encoded)
         if any(is_clock_unset(change.at / 1000) for change in changes):
             last_time = self._replace_unset_time(0)
@@ -178,7 +198,7 @@ class ArchiveFiles:
             oldest.delete()
 
     def truncate_after(self, through: int) -> None:
-        """Removes everything after the revision ``through``. The next changes need a new segment."""
+        """Removes everything after the revision ``through``."""
         while self._segments and self._segments[-1].revision > through:
             self._segments.pop().delete()
         if self._segments and self._segments[-1].through > through:
@@ -200,9 +220,21 @@ class ArchiveFiles:
             return RangeReply(query.revision, values, more=True)
         return RangeReply(query.revision, [] if query.count_only else values, count=len(values))
 
-    def list_key_changes(self, key: str, before: int, limit: int) -> list[CommittedChange]:
+    def list_key_changes(self, key: str, before: int, limit: int, max_bytes: int = 0) -> list[CommittedChange]:
         """See ``protocol.GetKeyChanges``."""
-        return list(islice(self._iter_key_changes(key, before), limit))
+        return take_key_changes(self._iter_key_changes(key, before), limit, max_bytes)
+
+    def list_gaps(self) -> list[HistoryGap]:
+        return [
+            HistoryGap(segment.through, following.revision, self.find_time(segment.through).at, following.timestamp)
+            for segment, following in pairwise(self._segments)
+            if segment.through < following.revision
+        ]
+
+    def find_time(self, revision: int) -> HistoryPoint:
+        """``revision`` with its time. Raises ``NotRecorded``."""
+        with self._open_segment_at(revision) as segment:
+            return HistoryPoint(revision, segment.find_last_change(revision=revision)[1])
 
     def list_changes_until(self, revision: int, after: int) -> list[CommittedChange]:
         """See ``protocol.GetChangesUntil``."""
@@ -218,9 +250,12 @@ class ArchiveFiles:
         """The changes of ``key`` before the revision ``before`` (0: all), the newest first."""
         initial_value: Value | None = None
         """The key's value at the start of the segment just read. An older segment may hold the change that wrote it."""
-        for segment in reversed(self._segments):
-            if before and segment.revision >= before:
-                continue
+        segments = [segment for segment in self._segments if not before or segment.revision < before]
+        for later in self._segments[len(segments) :][:1]:  # Only its state has a value that was written in a gap.
+            with _close_after_use(later, keep=later is self._segments[-1]):
+                first = later.initial_value(key)
+            initial_value = first if first is not None and first.mod_revision < before else None
+        for segment in reversed(segments):
             with _close_after_use(segment, keep=segment is self._segments[-1]):
                 for change in segment.iter_key_changes(key, before or segment.through + 1):
                     if initial_value is not None and initial_value.mod_revision > change.revision:
@@ -237,8 +272,10 @@ class ArchiveFiles:
     def find_history_point(self, *, revision: int = 0, timestamp: int = 0) -> HistoryPoint:
         """The last revision up to the time ``timestamp``, or the time of ``revision``. Raises ``NotRecorded``."""
         if revision:
-            with self._open_segment_at(revision) as segment:
-                return HistoryPoint(revision, segment.find_last_change(revision=revision)[1])
+            return self.find_time(revision)
+        for gap in self.list_gaps():
+            if gap.began < timestamp < gap.ended:
+                raise NotRecorded(f"that is in a gap of the history: {describe_gap(gap)}")
         for segment in reversed(self._segments):
             if segment.timestamp <= timestamp:
                 with _close_after_use(segment, keep=segment is self._segments[-1]):
@@ -267,6 +304,11 @@ class ArchiveFiles:
             return "has not begun"
         first = self._segments[0]
         return f"begins at revision {first.revision}, {rfc3339(first.timestamp / 1000)}"
+
+
+def describe_gap(gap: HistoryGap) -> str:
+    began, ended = rfc3339(gap.began / 1000), rfc3339(gap.ended / 1000)
+    return f"the changes between revision {gap.after} ({began}) and {gap.until} ({ended}) were not recorded"
 
 
 @contextmanager

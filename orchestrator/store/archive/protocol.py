@@ -28,5 +28,23 @@ class FindHistoryPoint(Ask[HistoryPoint], wire_name="orchestrator.store.archive.
     at: int = 0
 
 
-RecorderRequest = HistoryRead | FindHistoryPoint
+class HistoryGap(msgspec.Struct, frozen=True, array_like=True):
+    """The changes after the revision ``after``, up to ``until``, are not recorded. The states at both revisions are.
+
+    ``began`` and ``ended`` are the times of these states, in Unix milliseconds.
+    """
+
+    after: int
+    until: int
+    began: int
+    ended: int
+
+
+class ListGaps(Ask[list[HistoryGap]], wire_name="orchestrator.store.archive.protocol.ListGaps"):
+    """Lists the gaps of the history, oldest first. With ``key``, it omits those that the key outlasted unchanged."""
+
+    key: str = ""
+
+
+RecorderRequest = HistoryRead | FindHistoryPoint | ListGaps
 """The requests that the recorder of the history accepts."""

@@ -2,25 +2,38 @@
 
 It lags behind by up to ``FLUSH_SECONDS``. A read of a later revision fetches what is missing first. After a crash it
 continues where it ended, since the store's own log has the changes of the last minutes. What the store has compacted in
-the meantime is missing: then a new segment begins, and reads in between are refused.
+the meantime is missing: then a new segment begins, and reads in between are refused. While the files cannot be
+written, the store answers for the changes that they lack.
 """
 
 import asyncio
 import sqlite3
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
-from typing import Any, assert_never
+from typing import Any, assert_never, cast
 
 from actors import Actor, AskTimeout, Exit, Ref, Refused
 from actors.delays import align_delay
 from orchestrator.health import BackgroundWork
 from orchestrator.store.archive.blocks import BlockCodec, decode_changes
-from orchestrator.store.archive.files import ArchiveFiles, ArchiveTooSmall, NotRecorded
-from orchestrator.store.archive.protocol import NOT_KEPT, UNUSABLE, FindHistoryPoint, HistoryPoint, RecorderRequest
+from orchestrator.store.archive.files import MIN_FREE_BYTES, ArchiveFiles, ArchiveTooSmall, NotRecorded
+from orchestrator.store.archive.protocol import (
+    NOT_KEPT,
+    UNUSABLE,
+    FindHistoryPoint,
+    HistoryGap,
+    HistoryPoint,
+    ListGaps,
+    RecorderRequest,
+)
 from orchestrator.store.archive.retention import ArchiveRetention
+from orchestrator.store.archive.unrecorded import UnrecordedChanges
 from orchestrator.store.errors import LogError, UnknownFormat
+from orchestrator.store.free_space import measure_free_bytes
 from orchestrator.store.log.encryption import load_keys
+from orchestrator.store.mvcc.recent_changes import measure_change, take_key_changes
 from orchestrator.store.protocol import (
     ChangesAvailable,
     ChangesSinceReply,
@@ -46,10 +59,14 @@ FLUSH_SECONDS = 240.0
 ASK_SECONDS = 30.0
 PAGE_SIZE = 500
 """The number of values read from the store at a time when a segment begins with the whole state."""
+PAGE_BYTES = 1 << 20
 PAUSE_SECONDS = 0.01
 """The pause between two pages of the state, in which the store can serve its other clients."""
 RETRY_SECONDS = 5.0
 """The delay before a retry after a failure, such as a full disk. The store keeps the changes of the last minutes."""
+NEWEST = 1 << 63
+"""A revision after all real revisions."""
+WRITE_ERRORS = (sqlite3.Error, OSError)
 
 RECORDING = BackgroundWork(
     "history",
@@ -85,7 +102,7 @@ class HistoryRecorder(Actor):
         # One thread at a time may use the files, even if the task that waited for it has ended.
         self._files_lock, self._thread_lock = asyncio.Lock(), threading.Lock()
         self._fetching = asyncio.Lock()
-        self._ready = asyncio.Event()
+        self._is_open = self._is_resumed = False
         self._fetch_due = asyncio.Event()
         self._disabled_reason = ""
         """The reason why the recorder cannot record; empty if it can."""
@@ -93,15 +110,23 @@ class HistoryRecorder(Actor):
     async def start(self) -> None:
         blocks = BlockCodec(load_keys(self._key_file) if self._key_file else None)
         self._files = ArchiveFiles(self._folder, self._retention, blocks)
+        with suppress(*WRITE_ERRORS):  # The loop tries again.
+            await self._open_files()
+        self.context.task(self._run_record_loop(), "record")
+
+    async def _open_files(self) -> None:
+        """Raises one of ``WRITE_ERRORS`` if the disk is full. Any other failure disables the recording."""
         try:
             await self._run_on_files(self._files.open)
-        except (UnknownFormat, OSError, sqlite3.Error) as error:
+        except (UnknownFormat, *WRITE_ERRORS) as error:
+            if not isinstance(error, UnknownFormat) and measure_free_bytes(self._folder.parent) < MIN_FREE_BYTES:
+                raise
             self._disable_recording(str(error))
             return
+        self._is_open = True
         RECORDER_START.report_success()
         for damaged in self._files.damaged:
             self.context.log.warning("a file of the recorded history is damaged and was set aside", reason=damaged)
-        self.context.task(self._run_record_loop(), "record")
 
     async def stop(self, exit: Exit) -> None:
         """Stop without a last fetch: the changes since the last batch are fetched after the next start."""
@@ -118,8 +143,10 @@ class HistoryRecorder(Actor):
                 return self.context.later(self._handle_range(message))
             case GetKeyChanges():
                 return self.context.later(self._handle_key_changes(message))
-            case GetChangesUntil(revision=revision, after=after):
-                return self.context.later(self._read_files(revision, self._files.list_changes_until, revision, after))
+            case GetChangesUntil():
+                return self.context.later(self._handle_changes_until(message))
+            case ListGaps(key=key):
+                return self.context.later(self._handle_list_gaps(key))
             case FindHistoryPoint():
                 return self.context.later(self._handle_find_point(message))
             case _:
@@ -129,20 +156,16 @@ class HistoryRecorder(Actor):
 
     async def _run_record_loop(self) -> None:
         clock = self.context.clock
-        resumed = False
         while not self._disabled_reason:
             due = clock.monotonic() - self._fetched_at >= FLUSH_SECONDS
             self._fetch_due.clear()
             try:
                 async with self._fetching:
-                    if not resumed:
-                        await self._resume_recording()
-                        resumed = True
-                        self._ready.set()
-                    has_fetched = await self._fetch_changes(0 if due else MIN_CHANGES)
+                    await self._prepare_recording()
+                    has_fetched = self._is_resumed and await self._fetch_changes(0 if due else MIN_CHANGES)
             except ArchiveTooSmall as error:
                 self._disable_recording(str(error))
-            except (Refused, AskTimeout, sqlite3.Error, OSError) as error:
+            except (Refused, AskTimeout, *WRITE_ERRORS) as error:
                 self.context.log.warning("changes cannot be recorded now", reason=str(error))
                 RECORDING.report_failure(error)
                 self._fetched_at = float("-inf")  # The next attempt writes what there is, and so tests the files.
@@ -162,10 +185,16 @@ class HistoryRecorder(Actor):
 
     def _disable_recording(self, reason: str) -> None:
         self._disabled_reason = reason
-        self._ready.set()
         self.context.log.warning("no history is recorded", reason=reason)
         RECORDING.report_success()
         RECORDER_START.report_failure(reason)
+
+    async def _prepare_recording(self) -> None:
+        if not self._is_open and not self._disabled_reason:
+            await self._open_files()
+        if self._is_open and not self._is_resumed:
+            await self._resume_recording()
+            self._is_resumed = True
 
     async def _resume_recording(self) -> None:
         """Continue the recorded history, or begin one."""
@@ -177,11 +206,12 @@ class HistoryRecorder(Actor):
         if not through:
             await self._begin_segment(status.revision if status.compacted else 0)
         elif through < status.compacted:
+            self._through = through
             await self._skip_to_revision(status.revision)
         else:
             common_revision = await self._find_common_revision(status.compacted, min(through, status.revision))
+            self._through = common_revision
             if common_revision == through:
-                self._through = through
                 return
             self.context.log.warning("recorded changes were undone by a restore or a crash", revision=common_revision)
             await self._run_on_files(self._files.truncate_after, common_revision)
@@ -224,22 +254,31 @@ class HistoryRecorder(Actor):
             await self._run_on_files(self._files.append, reply.encoded, reply.through, now)
             self._through = reply.through
             if await self._run_on_files(self._files.needs_new_segment, now):
-                await self._begin_segment(self._through)
+                with suppress(*WRITE_ERRORS):  # The last segment goes on until there is room for the state.
+                    await self._begin_segment(self._through)
         if has_changes or not min_revisions:
             self._fetched_at = self.context.clock.monotonic()
         return has_changes
 
     async def _skip_to_revision(self, revision: int) -> None:
-        self.context.log.warning("changes are missing in the recorded history", after=self._through, until=revision)
+        after = self._through
         await self._begin_segment(revision)
+        self.context.log.warning("changes are missing in the recorded history", after=after, until=revision)
 
     async def _begin_segment(self, revision: int) -> None:
-        """Begin a segment with the state at ``revision``."""
+        """Begin a segment with the state at ``revision``. After a failure, nothing of it is left."""
+        try:
+            await self._write_segment(revision)
+        except Refused, AskTimeout, sqlite3.Error, OSError:
+            await self._run_on_files(self._files.abandon_segment)
+            raise
+
+    async def _write_segment(self, revision: int) -> None:
         await self._run_on_files(self._files.begin_segment, revision, self._now_milliseconds())
         after = ""
         while revision:
             page: RangeReply = await self._ask_store(
-                Range("", after=after, limit=PAGE_SIZE, revision=revision, counted=False)
+                Range("", after=after, limit=PAGE_SIZE, revision=revision, counted=False, max_bytes=PAGE_BYTES)
             )
             if page.values:
                 await self._run_on_files(self._files.add_state, page.values)
@@ -250,40 +289,96 @@ class HistoryRecorder(Actor):
         await self._run_on_files(self._files.complete_segment)
         self._through = revision
 
-    async def _catch_up(self) -> None:
-        """Fetch everything that was committed before the call."""
-        await self._ready.wait()
+    async def _catch_up(self, revision: int = NEWEST) -> UnrecordedChanges | None:
+        """Fetch any missing changes up to ``revision``. Returns them instead if they cannot be written."""
+        if self._is_resumed and revision <= self._through:
+            return None
+        if not self._disabled_reason:
+            try:
+                await self._fetch_committed_changes()
+            except ArchiveTooSmall as error:
+                self._disable_recording(str(error))
+            except WRITE_ERRORS as error:
+                if not self._is_open:
+                    raise Refused(UNUSABLE, f"the recorded history cannot be read: {error}") from error
+                return await self._describe_unrecorded() if revision > self._through else None
         if self._disabled_reason:
             raise Refused(UNUSABLE, f"no history is recorded: {self._disabled_reason}")
+        return None
+
+    async def _fetch_committed_changes(self) -> None:
         revision = (await self._ask_store(Get([]))).revision
         async with self._fetching:
-            while self._through < revision:
+            await self._prepare_recording()
+            while self._is_resumed and self._through < revision:
                 await self._fetch_changes(0)
+
+    async def _describe_unrecorded(self) -> UnrecordedChanges:
+        recorded = None
+        with suppress(Refused):  # The files are empty, or the store has gone back to before them.
+            recorded = await self._read_files(self._files.find_time, self._through)
+        return UnrecordedChanges(self._ask_store, recorded, self._now_milliseconds())
 
     # Reading
 
     async def _handle_get(self, query: Get) -> GetReply:
-        values = await self._read_files(query.revision, self._files.get, query.keys, query.revision)
-        return GetReply(query.revision, values)
+        if unrecorded := await self._catch_up(query.revision):
+            return cast("GetReply", await unrecorded.read_state(query))
+        return GetReply(query.revision, await self._read_files(self._files.get, query.keys, query.revision))
 
     async def _handle_range(self, query: Range) -> RangeReply:
-        return await self._read_files(query.revision, self._files.read_range, query)
+        if unrecorded := await self._catch_up(query.revision):
+            return cast("RangeReply", await unrecorded.read_state(query))
+        return await self._read_files(self._files.read_range, query)
 
     async def _handle_key_changes(self, query: GetKeyChanges) -> list[CommittedChange]:
-        return await self._read_files(
-            query.before or self._through + 1, self._files.list_key_changes, query.key, query.before, query.limit
-        )
+        before, recent = query.before, []
+        if unrecorded := await self._catch_up(before - 1 if before else NEWEST):
+            before = unrecorded.after + 1
+            recent = [change for change in await self._ask_store(query) if change.revision >= before]
+            if len(recent) == query.limit or 0 < query.max_bytes <= sum(map(measure_change, recent)):
+                return recent
+        limit = query.limit - len(recent)
+        recorded = await self._read_files(self._files.list_key_changes, query.key, before, limit, query.max_bytes)
+        return take_key_changes(recent + recorded, query.limit, query.max_bytes)
+
+    async def _handle_changes_until(self, query: GetChangesUntil) -> list[CommittedChange]:
+        revision = query.revision
+        if unrecorded := await self._catch_up(revision):
+            recent = await self._ask_store(GetChangesUntil(revision, max(query.after, unrecorded.after)))
+            if recent:
+                return cast("list[CommittedChange]", recent)
+            revision = unrecorded.after
+        return await self._read_files(self._files.list_changes_until, revision, query.after)
 
     async def _handle_find_point(self, query: FindHistoryPoint) -> HistoryPoint:
+        if unrecorded := await self._catch_up(query.revision or NEWEST):
+            if query.revision:
+                return await unrecorded.find_revision(query.revision)
+            if point := await unrecorded.find_time(query.at):
+                return point
         return await self._read_files(
-            query.revision or self._through + 1,
-            lambda: self._files.find_history_point(revision=query.revision, timestamp=query.at),
+            lambda: self._files.find_history_point(revision=query.revision, timestamp=query.at)
         )
 
-    async def _read_files[T](self, revision: int, read: Callable[..., T], *args: Any) -> T:
-        """Call ``read`` on the files, after fetching any missing changes up to ``revision``."""
-        if revision > self._through or not self._ready.is_set():
-            await self._catch_up()
+    async def _handle_list_gaps(self, key: str) -> list[HistoryGap]:
+        unrecorded = await self._catch_up()
+        gaps = await self._read_files(self._files.list_gaps)
+        if unrecorded and (last_gap := await unrecorded.find_gap()):
+            gaps.append(last_gap)
+        return [gap for gap in gaps if not (key and await self._is_unchanged(key, gap))]
+
+    async def _is_unchanged(self, key: str, gap: HistoryGap) -> bool:
+        """Whether the key has one value throughout the gap. A missing key may have been created and deleted."""
+        try:
+            before, after = [(await self._handle_get(Get([key], end))).values[0] for end in (gap.after, gap.until)]
+        except Refused as error:  # An end of the gap was removed meanwhile.
+            if error.code != NOT_KEPT:
+                raise
+            return False
+        return before is not None and before == after
+
+    async def _read_files[T](self, read: Callable[..., T], *args: Any) -> T:
         try:
             return await self._run_on_files(read, *args)
         except NotRecorded as error:

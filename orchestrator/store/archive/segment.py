@@ -8,6 +8,7 @@ was not completed.
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from heapq import merge
 from itertools import chain, groupby
 from pathlib import Path
@@ -16,6 +17,7 @@ from zlib import crc32
 from actors.durable.sqlite_lock import SqliteLock
 from orchestrator.store.archive.blocks import PLAIN, BlockCodec
 from orchestrator.store.errors import UnknownFormat
+from orchestrator.store.mvcc.recent_changes import measure_change
 from orchestrator.store.protocol import CommittedChange, Value
 
 APPLICATION_ID = 0x506F4869
@@ -32,6 +34,8 @@ SYNCHRONOUS = "NORMAL"
 """A power cut may lose the last changes, which are then fetched from the store again, but cannot corrupt the file."""
 BLOCK_CHANGES = 256
 """New changes are added to the last block until it has this many. Reading a block takes about a millisecond."""
+BLOCK_BYTES = 512 << 10
+"""A block also ends when its values have this size, because each read and each addition handles the whole block."""
 INSERT_ROWS = 64
 """The rows of one statement that adds to an index."""
 MAX_CHARACTER = "\U0010ffff"
@@ -58,14 +62,18 @@ class ArchiveSegment:
         segment = cls(path, blocks)
         segment.revision = segment.through = revision
         segment.timestamp = timestamp
-        run = segment._open_database.execute
-        run("PRAGMA journal_mode = WAL")
-        run("BEGIN")
-        run(f"PRAGMA application_id = {APPLICATION_ID}")
-        run(f"PRAGMA user_version = {FORMAT}")
-        for table in TABLES:
-            run(table)
-        run("COMMIT")
+        try:
+            run = segment._open_database.execute
+            run("PRAGMA journal_mode = WAL")
+            run("BEGIN")
+            run(f"PRAGMA application_id = {APPLICATION_ID}")
+            run(f"PRAGMA user_version = {FORMAT}")
+            for table in TABLES:
+                run(table)
+            run("COMMIT")
+        except sqlite3.Error:
+            segment.delete()
+            raise
         segment._wal_lock.protect_wal(str(path))
         return segment
 
@@ -131,11 +139,17 @@ class ArchiveSegment:
 
     def append(self, changes: Sequence[CommittedChange], through: int) -> None:
         """Adds the changes up to the revision ``through``. A transaction must not be split between two calls."""
+        with self._write_through(through):
+            if changes:
+                self._write_block(changes)
+
+    @contextmanager
+    def _write_through(self, through: int) -> Iterator[None]:
+        """A transaction after which the segment ends at the revision ``through``."""
         run = self._open_database.execute
         run("BEGIN")
         try:
-            if changes:
-                self._write_block(changes)
+            yield
             run("UPDATE about SET through = ?", (through,))
             run("COMMIT")
         except BaseException:
@@ -146,7 +160,7 @@ class ArchiveSegment:
         self.through = through
 
     def _write_block(self, changes: Sequence[CommittedChange]) -> None:
-        if len(self._open_block) >= BLOCK_CHANGES:
+        if len(self._open_block) >= BLOCK_CHANGES or sum(map(measure_change, self._open_block)) >= BLOCK_BYTES:
             self._open_block = []
         self._open_block = [*self._open_block, *changes]
         first, timestamp = self._open_block[0].revision, self._open_block[0].at
@@ -168,9 +182,14 @@ class ArchiveSegment:
             self._open_database.execute(statement, list(chain(*padded_rows[start : start + INSERT_ROWS])))
 
     def truncate_after(self, through: int) -> None:
-        """Hides everything after the revision ``through``."""
-        self._open_database.execute("UPDATE about SET through = ?", (through,))
-        self.through = through
+        """Removes everything after the revision ``through``."""
+        kept = [change for change in self._read_block_before("first", through) if change.revision <= through]
+        with self._write_through(through):
+            self._open_database.execute("DELETE FROM blocks WHERE first > ?", (through,))
+            self._open_database.execute("DELETE FROM changes WHERE block > ?", (through,))
+            self._open_block = []
+            if kept:
+                self._write_block(sorted(kept, key=lambda change: change.revision))
 
     def encrypt_plain_secrets(self) -> None:
         """Encrypts the chunks and blocks with Secrets that were recorded before the store had a key."""

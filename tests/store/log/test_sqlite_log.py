@@ -5,8 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.store.errors import LogFull
-from orchestrator.store.errors import ForeignLog, LogCorrupt, LogFailed, LogLocked, UnknownFormat
+from orchestrator.store.errors import ForeignLog, LogCorrupt, LogFailed, LogFull, LogLocked, UnknownFormat
 from orchestrator.store.log.interface import RecoveredLog
 from orchestrator.store.log.schema import FORMAT
 from orchestrator.store.log.sqlite_log import SqliteLog

@@ -6,6 +6,7 @@ import type { Obj } from "../api/types";
 import { go, usePlace, withQuery } from "../router";
 import { Age, Loading } from "./common";
 import { Versions } from "./comparison";
+import { type Gap, GapNotes } from "./gaps";
 
 interface Version {
   revision: number;
@@ -20,6 +21,7 @@ interface Version {
 interface Page {
   versions: Version[];
   next: number;
+  gaps?: Gap[];
 }
 
 interface Entry {
@@ -41,6 +43,7 @@ export default function History({ path, version }: { path: string; version: stri
   const { value: pages, error } = useLoad(address, () => readPages<Page>(address, pageCount), { version: `${version} ${pageCount}` });
   if (!pages) return <Loading error={error} />;
   const [versions, next] = [pages.toReversed().flatMap((page) => page.versions), pages.at(-1)!.next];
+  const gaps = (pages[0]!.gaps ?? []).filter((gap) => gap.until >= (versions[0]?.revision ?? 0));
   const more = (
     <>
       <label>
@@ -59,6 +62,7 @@ export default function History({ path, version }: { path: string; version: stri
       <div class="row">
         <span class="quiet">No change is recorded.</span>
         {more}
+        <GapNotes gaps={gaps} />
       </div>
     );
   }
@@ -87,6 +91,7 @@ export default function History({ path, version }: { path: string; version: stri
         </span>
         {more}
       </div>
+      <GapNotes gaps={gaps} />
       <Versions id={`${from.revision} ${to.revision}`} load={async () => [from.object, to.object]} />
     </section>
   );

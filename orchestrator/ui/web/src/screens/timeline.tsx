@@ -4,6 +4,7 @@ import { useState } from "preact/hooks";
 import { readPages, useLoad, usePolled } from "../api/poll";
 import { ChangedFields } from "../parts/changes";
 import { Age, Link, Loading, useLoaded } from "../parts/common";
+import { type Gap, GapNotes } from "../parts/gaps";
 import { Search } from "../parts/search";
 import { addressOfPath, go, usePlace, withQuery } from "../router";
 
@@ -27,6 +28,7 @@ interface Change {
 interface Page {
   changes: Change[];
   next: number;
+  gaps?: Gap[];
 }
 
 function buildPath(query: Record<string, string | number | boolean>): string {
@@ -66,6 +68,7 @@ export function Timeline() {
         </button>
         <span class="quiet">Choose two revisions to compare them.</span>
       </div>
+      <GapNotes gaps={pages?.flatMap(({ gaps }) => gaps ?? []) ?? []} />
       {!shown ? (
         <Loading error={error} />
       ) : (
@@ -127,7 +130,8 @@ function Between({ namespace, from, to }: { namespace: string; from: number; to:
         From revision {from} to {to}
       </h2>
       {page.next > 0 && <p class="quiet">Only the objects written since revision {page.next} are listed: choose closer revisions.</p>}
-      {!objects.size && <p class="quiet">Nothing that you may read differs.</p>}
+      <GapNotes gaps={page.gaps ?? []} />
+      {!objects.size && !page.gaps && <p class="quiet">Nothing that you may read differs.</p>}
       {[...objects].map(([path, changes]) => {
         const ends = [changes.at(-1)!.verb === "created" && "created", changes[0]!.verb === "deleted" && "deleted"];
         return (
