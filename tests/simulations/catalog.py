@@ -36,6 +36,7 @@ SIMULATIONS = {
         Simulation("powercut", "tests.powercut.simulation", 1000, 9000),
         Simulation("corruption", "tests.powercut.fuzz", 4000, 26000),
         Simulation("kills", "tests.powercut.kill", 2, 6, timeout_seconds=600),
+        Simulation("full-disks", "tests.store.full_disks.simulation", 100, 1000),
         Simulation("members", "tests.store.members.simulation", 3, 10, timeout_seconds=600),
         Simulation("references", "tests.controllers.reference_simulation", 20, 300),
         Simulation("scheduler", "tests.scheduler.cycle_simulation", 1000, 5000),

@@ -11,6 +11,8 @@ RESERVE_BYTES = 8 << 20
 """Enough for several starts of the daemon and for deleting some hundred objects."""
 FULL_BYTES = 2 << 20
 """A disk with less free space counts as full: the largest object may not fit."""
+START_BYTES = 40 << 20
+"""The free space with which a daemon starts, accepts all writes and records its history."""
 
 
 class DiskReserve:
