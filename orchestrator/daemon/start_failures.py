@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES, is_disk_full
+from orchestrator.cluster.host.disk_reserve import START_BYTES, is_disk_full
 
 if TYPE_CHECKING:
     from actors import Exit, System
@@ -62,7 +62,7 @@ def explain_start_failure(error: BaseException, directory: Path, first_crash: st
         cause = cause.__cause__
     reason = _describe_root_cause(error)
     if not isinstance(error, ConfigError) and is_disk_full(directory):
-        return f"the disk of {directory} is full ({reason}); free {2 * RESERVE_BYTES >> 20} MiB"
+        return f"the disk of {directory} is full ({reason}); free {START_BYTES >> 20} MiB"
     root_cause = _find_root_cause(error)
     if first_crash and isinstance(root_cause, ActorError | StatusError | TransportError | asyncio.CancelledError):
         return f"the start has failed in {first_crash}"

@@ -251,7 +251,9 @@ class ArchiveFiles:
         initial_value: Value | None = None
         """The key's value at the start of the segment just read. An older segment may hold the change that wrote it."""
         segments = [segment for segment in self._segments if not before or segment.revision < before]
-        for later in self._segments[len(segments) :][:1]:  # Only its state has a value that was written in a gap.
+        later = next(iter(self._segments[len(segments) :]), None)
+        if later is not None and (not segments or segments[-1].through < before - 1):
+            # The value that was written last in a gap is only in the state after that gap.
             with _close_after_use(later, keep=later is self._segments[-1]):
                 first = later.initial_value(key)
             initial_value = first if first is not None and first.mod_revision < before else None

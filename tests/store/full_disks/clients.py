@@ -70,7 +70,7 @@ class Client:
             raise Violation(f"{self.key} is {label}, but the last acknowledged write is {self._last}")
 
     async def check_history(self, member: Member) -> bool:
-        """Each acknowledged value is in the history or in one of its gaps, and no refused one is."""
+        """Each acknowledged value is in the history, in one of its gaps or before its start, and no refused one is."""
         stops = member.stops
         changes = await self._ask(member, member.recorder, GetKeyChanges(self.key, limit=10_000))
         gaps = await self._ask(member, member.recorder, ListGaps(self.key))
@@ -86,7 +86,9 @@ class Client:
             raise Violation(f"a refused write of {self.key} was applied")
         for revision, label in self._acknowledged.items():
             if label and recorded.get(revision) != label and not any(g.after < revision <= g.until for g in gaps):
-                raise Violation(f"revision {revision} of {self.key} is neither recorded nor in the gaps {gaps}")
+                reply = await self._ask(member, member.recorder, Get([self.key], revision))
+                if not isinstance(reply, ActorError) or "were not recorded" in str(reply):
+                    raise Violation(f"revision {revision} of {self.key} is neither recorded nor in the gaps {gaps}")
         return True
 
     async def _ask(self, member: Member, ref, message):

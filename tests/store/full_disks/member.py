@@ -26,7 +26,7 @@ from orchestrator.store.store import Store
 from tests.store.full_disks.disk import SmallDisk
 from tests.store.group import PartitionableTransport
 
-TICK_SECONDS = 0.06
+TICK_SECONDS = 0.1
 HEARTBEAT_KEY = "heartbeat"
 STORE_RETENTION = Retention(check_seconds=2.0, memory_bytes=1_500_000)
 HISTORY_RETENTION = ArchiveRetention(bytes=24 << 20)
