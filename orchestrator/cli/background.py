@@ -14,6 +14,7 @@ from typing import Any
 from orchestrator.cli import last_start
 from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.config import ClusterConfig, document
+from orchestrator.cluster.host.disk_reserve import describe_needed_space, is_disk_full
 from orchestrator.daemon import datadir
 from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.private_files import create_private_directory, open_private_file, write_private_file
@@ -108,8 +109,9 @@ def launch_daemon(
         raise CommandError(f"{command}: {report['error']}")
     record = datadir.read_record(data_dir)
     if record is None and process.poll() is None and is_member():
+        advice = f"; its disk is full: {describe_needed_space(data_dir)}" if is_disk_full(data_dir) else ""
         raise MemberNotReady(
-            f"{command}: the member in {data_dir} runs, and serves as soon as it has caught up with a majority"
+            f"{command}: the member in {data_dir} runs, and serves as soon as it has caught up with a majority{advice}"
         )
     if record is None:
         reason = explain_missing_report(process, data_dir / "daemon.log", log_offset, report.get("step", ""))

@@ -4,6 +4,7 @@ from pathlib import Path
 
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.errors import StartError
+from orchestrator.cluster.host.disk_reserve import describe_needed_space, is_disk_full
 from orchestrator.cluster.incarnation.record import is_rolled_back, read_incarnation_record, read_refusal
 from orchestrator.daemon.datadir import STOP_MARKER, STOPPING, DaemonRecord, DataDirContents, DataDirKind, has_kept_pods
 from orchestrator.daemon.joining.errors import JoinError
@@ -13,6 +14,8 @@ def explain_waiting_daemon(contents: DataDirContents) -> str:
     path = contents.path
     if contents.kind not in (DataDirKind.MEMBER, DataDirKind.GROUP) or _is_member_on_etcd(path):
         return f"Podium is starting in {path}"
+    if full_dir := next(filter(is_disk_full, contents.daemon_dirs), None):
+        return f"Podium is starting in {path}: the disk of {full_dir} is full; {describe_needed_space(full_dir)}"
     reason = "it waits for a majority of the members, or catches up with them"
     if is_rolled_back(path, read_incarnation_record(path)):
         reason = "its store is an older copy, so it waits for a majority of the members that were also rolled back"

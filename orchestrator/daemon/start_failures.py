@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.cluster.host.disk_reserve import START_BYTES, is_disk_full
+from orchestrator.cluster.host.disk_reserve import describe_needed_space, is_disk_full
 
 if TYPE_CHECKING:
     from actors import Exit, System
@@ -61,9 +61,11 @@ def explain_start_failure(error: BaseException, directory: Path, first_crash: st
             return str(cause)
         cause = cause.__cause__
     reason = _describe_root_cause(error)
-    if not isinstance(error, ConfigError) and is_disk_full(directory):
-        return f"the disk of {directory} is full ({reason}); free {START_BYTES >> 20} MiB"
     root_cause = _find_root_cause(error)
+    # The failed start may have freed some space, and the store refuses writes before the last byte is taken.
+    if not isinstance(error, ConfigError) and (is_disk_full(directory) or "disk is full" in first_crash + reason):
+        detail = "" if "disk is full" in reason else f" ({reason})"
+        return f"the disk of {directory} is full{detail}; {describe_needed_space(directory)}"
     if first_crash and isinstance(root_cause, ActorError | StatusError | TransportError | asyncio.CancelledError):
         return f"the start has failed in {first_crash}"
     if isinstance(root_cause, ImportError) and not isinstance(error, ConfigError):

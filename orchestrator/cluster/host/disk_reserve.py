@@ -5,7 +5,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.private_files import create_private_directory
-from orchestrator.store.free_space import measure_free_bytes
+from orchestrator.store.free_space import format_mebibytes, measure_free_bytes
 
 RESERVE_BYTES = 8 << 20
 """Enough for several starts of the daemon and for deleting some hundred objects."""
@@ -54,6 +54,12 @@ class DiskReserve:
             # Some file systems cannot allocate space. The cluster then runs without a reserve.
             return not is_disk_full(self._data_dir)
         return True
+
+
+def describe_needed_space(data_dir: Path) -> str:
+    """The advice for a daemon that cannot start on a full disk. The members of a group on one machine share it."""
+    members = list(data_dir.parent.glob("member-*")) if data_dir.name.startswith("member-") else [data_dir]
+    return f"free {format_mebibytes(START_BYTES * max(1, len(members)))}"
 
 
 def is_disk_full(directory: Path, needed_bytes: int = FULL_BYTES) -> bool:

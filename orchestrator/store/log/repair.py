@@ -17,7 +17,7 @@ import msgspec
 
 from orchestrator.private_files import open_private_file, sync_directory
 from orchestrator.store.commands import decode_command
-from orchestrator.store.errors import LogCorrupt, LogFailed
+from orchestrator.store.errors import LogCorrupt, LogFailed, LogFull
 from orchestrator.store.log.batch import BatchDamaged, decode_batch
 from orchestrator.store.log.encryption import EncryptedLog, Keyring
 from orchestrator.store.log.file_lock import FileLock
@@ -65,7 +65,7 @@ class RepairReport(msgspec.Struct, frozen=True):
 async def check_log(path: str, keys: Keyring | None = None) -> CheckReport:
     """Reads the whole log and reports any damage in the result.
 
-    Raises ``LogLocked``, ``ForeignLog``, ``UnknownFormat``, ``KeyMissing``.
+    Raises ``LogLocked``, ``ForeignLog``, ``UnknownFormat``, ``KeyMissing``, ``LogFull``.
     """
     file = SqliteLog(path, read_only=True)
     log = EncryptedLog(file, keys)
@@ -76,6 +76,8 @@ async def check_log(path: str, keys: Keyring | None = None) -> CheckReport:
             recovered = await log.open()
             entries, position, torn_tail = recovered.entries, recovered.snapshot, recovered.torn_tail
             revision, count = await _replay_log(log, position, entries)
+        except LogFull:
+            raise
         except (LogCorrupt, LogFailed, UnreadableSnapshot) as error:
             damage.append(str(error))
     finally:
@@ -102,8 +104,16 @@ async def _replay_log(log: EncryptedLog, position: LogPosition, entries: list[Lo
     return machine.revision, len(machine.live)
 
 
+def _connect_reader(path: str) -> closing[sqlite3.Connection]:
+    """A connection that writes nothing, so that a full disk is not taken for damage."""
+    connection = sqlite3.connect(path, isolation_level=None)
+    connection.execute("PRAGMA locking_mode = EXCLUSIVE")  # The index of the WAL then stays in memory.
+    connection.setconfig(sqlite3.SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, os.path.exists(path + "-wal"))
+    return closing(connection)
+
+
 def _run_integrity_check(path: str) -> list[str]:
-    with _hold_log_lock(path), closing(sqlite3.connect(path)) as connection:
+    with _hold_log_lock(path), _connect_reader(path) as connection:
         try:
             lines = [row[0] for row in connection.execute(f"PRAGMA integrity_check({MAX_DAMAGE_LINES})")]
         except DRIVER_ERRORS as error:
@@ -149,7 +159,7 @@ class _IntactContent:
         self.entries: list[LogEntry] = []
         self.dropped = 0
         self.reason = ""
-        with closing(sqlite3.connect(path, isolation_level=None)) as connection:
+        with _connect_reader(path) as connection:
             self._format = int(connection.execute("PRAGMA user_version").fetchone()[0])
             self._read_snapshot(connection)
             self._read_batches(connection)

@@ -218,7 +218,8 @@ class Replica:
 
         Raises ``LogFull`` if the snapshot does not fit.
         """
-        await self._require_room(self.machine.history.bytes)
+        if self.is_restoring:  # The leader's snapshot has replaced the entries, and is about to replace the state.
+            return
         position = self._applied_position()
         chunks = dump_snapshot(self.machine)
         size, state_bytes = 0, self.machine.history.bytes
@@ -229,6 +230,7 @@ class Replica:
                 size += len(chunk)
                 yield chunk
 
+        await self._require_room(state_bytes)
         await self.log.save_snapshot(position, measure_chunks())
         await self.log.truncate(position.index)
         self._snapshot_bytes, self._snapshot_state_bytes = size, state_bytes
