@@ -1,6 +1,7 @@
 """``podium up``: starts a cluster in the foreground or background, and prints one line when it is up."""
 
 import argparse
+import errno
 import json
 import sys
 import time
@@ -37,6 +38,7 @@ from orchestrator.cluster.config import (
     read_yaml_mapping,
 )
 from orchestrator.cluster.errors import ConfigError, StartError
+from orchestrator.cluster.host.disk_reserve import describe_needed_space
 from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.daemon import datadir, named_clusters
 from orchestrator.daemon.api_port import choose_default_port, find_reusable_port, read_last_port
@@ -134,6 +136,11 @@ def run(options: argparse.Namespace) -> int:
         return start_cluster(options)
     except StartError as error:
         raise CommandError(f"podium up: {error}") from error
+    except OSError as error:
+        if error.errno != errno.ENOSPC:
+            raise
+        advice = describe_needed_space(data_dir := select_data_dir(options), options.members)
+        raise CommandError(f"podium up: the disk of {data_dir} is full; {advice}") from error
 
 
 def start_cluster(options: argparse.Namespace) -> int:

@@ -111,3 +111,11 @@ def test_a_daemon_that_dies_without_a_report_is_explained_by_its_last_line(tmp_p
     (tmp_path / "daemon.log").write_text("a line of an earlier start\n")
     with pytest.raises(CommandError, match=r"it ended with code 1; .*daemon.log ends with: .*No module named missing"):
         launch_daemon("podium up", tmp_path, ["missing"])
+
+
+def test_a_full_disk_is_named_with_the_space_that_all_its_members_need(tmp_path):
+    for number in (1, 2, 3):
+        (tmp_path / "group" / f"member-{number}").mkdir(parents=True)
+    cause = Refused("full", "the disk is full: free some space")
+    assert explain_cause(cause, tmp_path) == f"the disk of {tmp_path} is full; free 40 MiB"
+    assert explain_cause(cause, tmp_path / "group" / "member-2").endswith("is full; free 120 MiB")

@@ -295,6 +295,18 @@ def test_the_timeline_names_the_changed_fields(page, cluster):
     expect(page.locator(".fields")).to_have_text(f"data.top: blue → {MARKUP[:30]}")
 
 
+def test_the_timeline_and_the_history_mark_a_gap(page):
+    gap = {"after": 7, "until": 1 << 40, "began": "2026-01-01T00:00:00Z", "ended": "2026-01-01T00:10:00Z"}
+    routes = re.compile(r"/podium/v1/(timeline|history)")
+    page.route(routes, lambda route: route.fulfill(json={"changes": [], "versions": [], "next": 0, "gaps": [gap]}))
+    try:
+        for screen in ("timeline?ns=kube-public", f"object/{DEPLOYMENT}?tab=History"):
+            show_screen(page, screen)
+            expect(page.get_by_role("note")).to_contain_text("Gap: the changes between revision 7")
+    finally:
+        page.unroute(routes)
+
+
 def test_idle_actors_are_hidden_until_the_user_asks(page):
     def build_actor(name, *children, **fields):
         idle = {"kind": "", "state": "running", "mailbox": 0, "perSecond": 0.5, "restarts": 0}

@@ -56,10 +56,10 @@ class DiskReserve:
         return True
 
 
-def describe_needed_space(data_dir: Path) -> str:
+def describe_needed_space(data_dir: Path, members: int = 1) -> str:
     """The advice for a daemon that cannot start on a full disk. The members of a group on one machine share it."""
-    members = list(data_dir.parent.glob("member-*")) if data_dir.name.startswith("member-") else [data_dir]
-    return f"free {format_mebibytes(START_BYTES * max(1, len(members)))}"
+    group_dir = data_dir.parent if data_dir.name.startswith("member-") else data_dir
+    return f"free {format_mebibytes(START_BYTES * max(members, len(list(group_dir.glob('member-*')))))}"
 
 
 def is_disk_full(directory: Path, needed_bytes: int = FULL_BYTES) -> bool:

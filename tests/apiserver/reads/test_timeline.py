@@ -9,6 +9,7 @@ from orchestrator import Cluster
 from orchestrator.apiserver.frontend_messages import ReadTimeline
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.protocol import Identity
+from orchestrator.store.protocol import Compact
 from tests.apiserver.harness import ADMIN
 from tests.apiserver.reads.objects import ROLE, secret
 
@@ -70,3 +71,22 @@ async def test_a_user_sees_the_changes_of_what_they_may_read_now(cluster: Cluste
     assert await describe_changes(cluster, jane, namespace="default") == []
     await cluster.apply(ROLE)
     assert await describe_changes(cluster, jane, namespace="default") == ["created Secret door"]
+
+
+async def test_a_gap_is_on_the_page_that_covers_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async with Cluster(0, data_dir=tmp_path, history=True) as cluster:
+        await cluster.apply(config_map("before"))
+        await describe_changes(cluster)
+        with monkeypatch.context() as full_disk:
+            full_disk.setattr("orchestrator.store.archive.files.measure_free_bytes", lambda folder: 0)
+            (lost,) = await cluster.apply(config_map("lost"))
+            await cluster._runtime.store.ask(Compact(int(lost.metadata.resourceVersion)))
+        await describe_changes(cluster)
+        await cluster.apply([config_map("after"), config_map("last")])
+        pages, before = [], 0
+        for _ in range(3):
+            page = await cluster._runtime.api.ask(ReadTimeline(ADMIN, "default", 0, before, 1, components=False))
+            pages.append((page.changes[0].target.name, len(page.gaps)))
+            before = page.next
+        assert [name for name, _ in pages] == ["last", "after", "before"]
+        assert (pages[0][1], sum(count for _, count in pages)) == (0, 1)
