@@ -47,7 +47,6 @@ _ERROR_BY_STORE_CODE = {
     "lease exists": (FAILED_PRECONDITION, LEASE_EXISTS),
     "unavailable": (UNAVAILABLE, NO_LEADER),
     "unknown": (UNAVAILABLE, LEADER_LOST),
-    "full": (RESOURCE_EXHAUSTED, NO_SPACE),
     "busy": (RESOURCE_EXHAUSTED, BUSY),
 }
 
@@ -59,6 +58,8 @@ def to_gateway_error(error: BaseException) -> GatewayError:
             return error
         case Refused(code=code) if code in _ERROR_BY_STORE_CODE:
             return GatewayError(*_ERROR_BY_STORE_CODE[code])
+        case Refused(code="full"):
+            return GatewayError(RESOURCE_EXHAUSTED, f"etcdserver: {error.message}")
         case Refused():
             return GatewayError(INVALID_ARGUMENT, f"etcdserver: {error.message}")
         case AskTimeout():

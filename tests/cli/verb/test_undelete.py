@@ -6,6 +6,7 @@ import shlex
 
 import pytest
 
+from orchestrator.embedding.blocking import run_on_cluster
 from orchestrator.store.archive import files
 from orchestrator.store.protocol import Compact
 from podium import Cluster
@@ -42,6 +43,10 @@ class RecordedSite(Site):
 
     def wait_until_bound(self, name):
         self.run(f"wait pvc/{name} --for=jsonpath={{.status.phase}}=Bound")
+
+
+async def compact(cluster, revision):
+    await cluster._runtime.store.ask(Compact(revision))
 
 
 @pytest.fixture(scope="module")
@@ -86,7 +91,7 @@ def test_every_command_marks_or_refuses_a_gap(site, monkeypatch):
         site.run("delete configmap lost")
         site.run("label configmap changed a=b")
         revision = int(site.cluster.get("configmap/changed")["metadata"]["resourceVersion"])
-        site.cluster._call(lambda cluster: cluster._runtime.store.ask(Compact(revision)))
+        run_on_cluster(site.cluster, compact(site.cluster._target, revision))
     assert re.search(r"^revision .*\ngap: .* were not recorded\nrevision ", site.run("history cm/changed"))
     assert "gap" not in site.run("history cm/unchanged")
     assert f"--revision {old}`" in site.run("history cm/lost")
