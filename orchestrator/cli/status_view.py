@@ -24,6 +24,7 @@ MAX_QUEUES_LISTED = 5
 COLUMN_WIDTH = 10
 BACKLOG_SECONDS = 1.0
 """A component whose oldest key has waited this long is named as being behind."""
+FULL_MEMBER = f"{DOWN} the disk of this member is full: until it has room, use another member"
 
 
 def render_status(status: Object, width: int, *, with_actors: bool = False, objects: str = "") -> list[str]:
@@ -134,7 +135,7 @@ def format_member_problems(status: Object) -> Iterator[str]:
     if lacks_majority(status):
         yield f"{DOWN} no majority: pods keep running, but objects cannot be read or changed"
     elif lacks_leader(status):
-        yield f"{DOWN} the disk of this member is full: until it has room, use another member"
+        yield FULL_MEMBER
 
 
 def format_degradations(status: Object, width: int) -> Iterator[str]:

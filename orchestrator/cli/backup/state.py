@@ -81,8 +81,9 @@ def _save_from_daemon(daemon_dir: Path, target: Path) -> None:
     try:
         # A linearizable read returns only when this member has applied every acknowledged write.
         gateway.send_request(options, "kv/range", {"key": "AA=="})
-    except CommandError:
-        print_warning("the store has no majority or no etcd at present, so the backup may lack the latest writes")
+    except CommandError as error:
+        cause = "a full disk" if "disk is full" in str(error) else "no majority or no etcd"
+        print_warning(f"the store has {cause} at present, so the backup may lack the latest writes")
     write_snapshot_file(target, stream_snapshot_chunks(options))
 
 

@@ -16,6 +16,7 @@ from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.last_start import explain_missing_files
 from orchestrator.cli.status import STATUS_PATH, list_recorded_degradations
 from orchestrator.cli.status_view import (
+    FULL_MEMBER,
     compute_health,
     format_member_problems,
     format_restarts,
@@ -169,7 +170,8 @@ def check_status(status: Object, data_dir: Path) -> Iterator[Finding]:
     for node in status.get("unready") or ():
         yield report_error(f"node {node['name']}", node["message"], f"run `podium why node/{node['name']}`")
     for line in format_member_problems(status):
-        yield report_error("control plane", line.partition(" ")[2], "start the missing members with `podium up`")
+        remedy = "free disk space" if line == FULL_MEMBER else "start the missing members with `podium up`"
+        yield report_error("control plane", line.partition(" ")[2], remedy)
     health = compute_health(name_actors_for_people(status["tree"]))
     if health.alive < health.total:
         yield report_error("components", f"{health.total - health.alive} actors are not running", f"read `{logs}`")

@@ -11,7 +11,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     status = gateway.send_request(options, "maintenance/status")
-    count_request = {"key": "AA==", "range_end": "AA==", "count_only": True}
+    count_request = {"key": "AA==", "range_end": "AA==", "count_only": True, "serializable": True}
     count = gateway.send_request(options, "kv/range", count_request).get("count", "0")
     header = status["header"]
     print(f"revision {header['revision']} · {int(count):,} keys · {int(status.get('dbSizeInUse', 0)):,} bytes", end="")

@@ -4,7 +4,6 @@ Each segment begins with the whole state, so any number of old ones can be remov
 thread, one at a time.
 """
 
-import errno
 import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -149,7 +148,7 @@ class ArchiveFiles:
 
     def _require_room(self, size: int) -> None:
         if (missing := size + MIN_FREE_BYTES - measure_free_bytes(self._folder)) > 0:
-            raise OSError(errno.ENOSPC, f"the disk is full: it lacks {format_mebibytes(missing)}")
+            raise OSError(f"the disk is full: it lacks {format_mebibytes(missing)}")
 
     def append(self, encoded: bytes, through: int, now: int) -> None:
         """Adds the changes of a ``ChangesSinceReply``. ``now``: Unix milliseconds."""

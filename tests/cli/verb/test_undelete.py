@@ -87,7 +87,7 @@ def test_every_command_marks_or_refuses_a_gap(site, monkeypatch):
     with monkeypatch.context() as full_disk:
         full_disk.setattr(files, "measure_free_bytes", lambda folder: 0)
         site.run("""patch configmap lost -p '{"data": {"database": "new"}}'""")
-        moment = re.search(r'"time": "(.*)"', site.run("history cm/lost -o json").rpartition('"revision"')[2])[1]
+        moment = json.loads(site.run("history cm/lost -o json"))["versions"][-1]["time"]
         site.run("delete configmap lost")
         site.run("label configmap changed a=b")
         revision = int(site.cluster.get("configmap/changed")["metadata"]["resourceVersion"])
