@@ -38,6 +38,7 @@ def pin_connection_to_time(connection: ApiConnection, at: str) -> float:
     try:
         resolved = connection.get(AT_PATH + quote(format_point_in_time(at, datetime.now().astimezone())))
     except ApiError as error:
+        connection.close()  # The caller has not entered its session yet.
         if error.code == 404:
             server = connection.access.server
             raise CommandError(f"{server} keeps no history that clients can read: it is not Podium") from error

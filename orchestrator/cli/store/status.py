@@ -11,9 +11,10 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(options: argparse.Namespace) -> int:
     status = gateway.send_request(options, "maintenance/status")
-    count_request = {"key": "AA==", "range_end": "AA==", "count_only": True, "serializable": True}
-    count = gateway.send_request(options, "kv/range", count_request).get("count", "0")
     header = status["header"]
+    # A member that is cut off or full can still read at a revision that it has.
+    count_request = {"key": "AA==", "range_end": "AA==", "count_only": True, "revision": header["revision"]}
+    count = gateway.send_request(options, "kv/range", count_request).get("count", "0")
     print(f"revision {header['revision']} · {int(count):,} keys · {int(status.get('dbSizeInUse', 0)):,} bytes", end="")
     print(f" · term {status.get('raftTerm')} · log index {status.get('raftIndex')}")
     remedy = "Delete keys, or raise the quota"
