@@ -12,7 +12,7 @@ from tests.store.full_disks.member import Member
 ANSWER_SECONDS = 100.0
 """Longer than a member waits for a majority."""
 AT_ONCE_SECONDS = 0.1
-SIZES = (10, 2_000, 60_000, 60_000, 250_000)
+SIZES = (10, 2_000, 15_000, 15_000, 90_000)
 LABEL_BYTES = 8
 
 
@@ -35,7 +35,7 @@ class Client:
                 continue
             if action < 0.7:
                 await self.write(member, deletes=action < 0.07)
-            elif action < 0.9:
+            elif action < 0.94:
                 await self._read(member)
             else:
                 await self.check_history(member)

@@ -1,5 +1,6 @@
-"""A small disk, and another program that fills it just before a chosen kind of write."""
+"""A small disk that becomes full just before a chosen kind of write. Shrinking it is cheaper than filling it."""
 
+import ctypes
 import os
 import shutil
 import subprocess
@@ -9,8 +10,11 @@ from orchestrator.store.free_space import measure_free_bytes
 
 ROOT = Path("/dev/shm")
 BYTES = 56 << 20
+MS_REMOUNT = 32
 NUMBERS = (1, 2, 3)
 WRITES = ("append", "snapshot", "truncation", "checkpoint", "history", "history file", "reopening")
+
+_libc = ctypes.CDLL(None, use_errno=True)
 
 
 def mount_disks() -> None:
@@ -29,7 +33,6 @@ def mount_disks() -> None:
 class SmallDisk:
     def __init__(self, number: int, events: dict[str, int]) -> None:
         self.data_dir = ROOT / str(number) / "data"
-        self._filler = ROOT / str(number) / "filler"
         self._events = events
         self._write = ""
         self._left_bytes = 0
@@ -39,7 +42,7 @@ class SmallDisk:
         self.clear()
 
     def fill_before(self, write: str, left_bytes: int, *, is_greedy: bool) -> None:
-        """A greedy program also takes all space that becomes free later, such as the store's reserve."""
+        """``is_greedy``: another program also takes all space that becomes free later, such as the store's reserve."""
         self._write, self._left_bytes, self._is_greedy = write, left_bytes, is_greedy
 
     def announce(self, write: str) -> None:
@@ -51,17 +54,15 @@ class SmallDisk:
             self.leave_free(self._left_bytes)
 
     def leave_free(self, size: int) -> None:
-        with self._filler.open("ab") as file:
-            current = os.fstat(file.fileno()).st_size
-            wanted = max(0, current + measure_free_bytes(self.data_dir) - size) // 4096 * 4096
-            if wanted > current:
-                os.posix_fallocate(file.fileno(), current, wanted - current)
-            else:
-                file.truncate(wanted)
+        self._resize(max(1, shutil.disk_usage(self.data_dir).used + size))
+
+    def _resize(self, size: int) -> None:
+        if _libc.mount(None, bytes(self.data_dir.parent), None, MS_REMOUNT, b"size=%d" % size):
+            raise OSError(ctypes.get_errno(), f"cannot resize {self.data_dir.parent}")
 
     def stop_filling(self) -> None:
         self._write, self._is_filled = "", False
 
     def clear(self) -> None:
         self.stop_filling()
-        self._filler.unlink(missing_ok=True)
+        self._resize(BYTES)

@@ -10,13 +10,15 @@ from unittest import mock
 
 from actors import Mailbox, StartFailed, System, child
 from actors.testing.loop import DeterministicLoop
-from orchestrator.cluster.host.disk_reserve import DiskReserve
+from orchestrator.cluster.host import disk_reserve
+from orchestrator.cluster.host.disk_reserve import FULL_BYTES, DiskReserve
+from orchestrator.store.archive import files, recorder
 from orchestrator.store.archive.recorder import HistoryRecorder
 from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.archive.segment import ArchiveSegment
 from orchestrator.store.disk import DiskPolicy
 from orchestrator.store.errors import LogFailed
-from orchestrator.store.log import connection
+from orchestrator.store.log import connection, sqlite_log
 from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.mvcc.retention import Retention
 from orchestrator.store.raft.settings import RaftSettings
@@ -26,11 +28,21 @@ from orchestrator.store.store import Store
 from tests.store.full_disks.disk import SmallDisk
 from tests.store.group import PartitionableTransport
 
+SCALE = 16
+"""The reserve and all margins of free space are this many times smaller than in a daemon, as are the values."""
 TICK_SECONDS = 0.1
 HEARTBEAT_KEY = "heartbeat"
-STORE_RETENTION = Retention(check_seconds=2.0, memory_bytes=1_500_000)
-HISTORY_RETENTION = ArchiveRetention(bytes=24 << 20)
-"""Files of 1.5 MiB. No run records enough for one to be removed."""
+STORE_RETENTION = Retention(check_seconds=2.0, memory_bytes=400_000)
+HISTORY_RETENTION = ArchiveRetention(bytes=8 << 20)
+"""Files of 512 KiB. No run records enough for one to be removed."""
+MARGINS = (
+    (disk_reserve, "RESERVE_BYTES"),
+    (disk_reserve, "FULL_BYTES"),
+    (sqlite_log, "SPARE_BYTES"),
+    (files, "SPARE_BYTES"),
+    (files, "MIN_FREE_BYTES"),
+    (recorder, "MIN_FREE_BYTES"),
+)
 WRITE_BY_STATEMENT = {
     "INSERT INTO batches": "append",
     "INSERT INTO chunks": "snapshot",
@@ -90,7 +102,10 @@ def shrink_and_announce(disks: list[SmallDisk], rng: random.Random) -> Iterator[
 
     with ExitStack() as patches:
         patches.enter_context(mock.patch.object(connection, "_create_connection", connect_without_thread))
-        patches.enter_context(mock.patch.multiple(replica, SNAPSHOT_BYTES=1 << 20, RETAINED_BYTES=400_000))
+        patches.enter_context(mock.patch.multiple(replica, SNAPSHOT_BYTES=300_000, RETAINED_BYTES=100_000))
+        patches.enter_context(mock.patch.object(disk_reserve.is_disk_full, "__defaults__", (FULL_BYTES // SCALE,)))
+        for module, name in MARGINS:
+            patches.enter_context(mock.patch.object(module, name, getattr(module, name) // SCALE))
         for name, write in WRITE_BY_SEGMENT_METHOD.items():
             method = announce_before(getattr(ArchiveSegment, name), write)
             patches.enter_context(mock.patch.object(ArchiveSegment, name, method))
@@ -108,14 +123,14 @@ class Member:
         settings = RaftSettings(number, voters, rng.randrange, ELECTION_TICKS, HEARTBEAT_TICKS)
         transport = PartitionableTransport(system, number, set())
         self._group = RaftGroup(settings, transport, TICK_SECONDS) if len(voters) > 1 else None
-        self._room_bytes = rng.choice([0, 300_000, 1 << 20])
+        self._room_bytes = rng.choice([0, 100_000, 400_000])
 
     async def start(self) -> bool:
         """Starts as a daemon does. Returns False if the log cannot be opened."""
         reserve, number = DiskReserve(self.disk.data_dir), self._number
         reserve.release_if_full()
         self.disk.announce("reopening")
-        log = SqliteLog(self.log_path, checkpoint_idle_bytes=400_000, room_bytes=self._room_bytes)
+        log = SqliteLog(self.log_path, checkpoint_idle_bytes=200_000, room_bytes=self._room_bytes)
         policy = DiskPolicy(lambda change: change.key == HEARTBEAT_KEY, reserve.check_room)
 
         def create_store():

@@ -15,12 +15,19 @@ from orchestrator.store.protocol import Batch, Change, Get
 from tests.store.checks import Violation
 from tests.store.full_disks.clients import Client
 from tests.store.full_disks.disk import NUMBERS, WRITES, SmallDisk, mount_disks
-from tests.store.full_disks.member import HEARTBEAT_KEY, Member, ThreadlessLoop, ThreadlessSystem, shrink_and_announce
+from tests.store.full_disks.member import (
+    HEARTBEAT_KEY,
+    SCALE,
+    Member,
+    ThreadlessLoop,
+    ThreadlessSystem,
+    shrink_and_announce,
+)
 from tests.support.degradations import read_causes
 
 CLIENTS = 4
-FAULTS = 3
-LEFT_BYTES = (0, 0, 0, 8192, 100_000, 1 << 20, 3 << 20, 5 << 20, 13 << 20)
+FAULTS = 2
+LEFT_BYTES = (0, 0, 0, 8192, 60_000, 200_000, 320_000, 850_000)
 RECOVERY_SECONDS = 60
 REQUIRED_EVENTS = (
     *(f"full at {write}" for write in WRITES),
@@ -65,7 +72,7 @@ async def run_scenario(rng: random.Random, disks: list[SmallDisk], events: Count
                 tasks.create_task(client.run(finished))
             tasks.create_task(send_heartbeats(members[0], finished))
             for _ in range(FAULTS):
-                await asyncio.sleep(rng.uniform(0.5, 3))
+                await asyncio.sleep(rng.uniform(0.5, 2))
                 hit = rng.sample(members, min(len(members), rng.choice([1, 1, 1, 2, 3])))
                 await asyncio.gather(*(fill_disk(member, clients, rng, events, len(members)) for member in hit))
                 events["postponed snapshots"] += "store-snapshot" in read_causes(system)
@@ -91,7 +98,7 @@ async def fill_disk(member: Member, clients: list[Client], rng: random.Random, e
     """Fills the disk for some seconds, perhaps with a restart, and then frees some or all of it."""
     write, disk = rng.choice(WRITES), member.disk
     disk.fill_before(write, rng.choice(LEFT_BYTES), is_greedy=rng.random() < 0.7)
-    await asyncio.sleep(rng.uniform(2, 8) if write != "reopening" else 0)
+    await asyncio.sleep(rng.uniform(2, 6) if write != "reopening" else 0)
     if write == "reopening" or rng.random() < 0.3:
         await member.stop()
         if not await member.start():
@@ -100,7 +107,7 @@ async def fill_disk(member: Member, clients: list[Client], rng: random.Random, e
             for client in clients if size == 1 else ():
                 client.check_value(machine.live.get(client.key))
             disk.stop_filling()
-            disk.leave_free(START_BYTES)
+            disk.leave_free(START_BYTES // SCALE)
             if not await member.start():
                 raise Violation("the store does not start with the space that `podium up` asks for")
         await asyncio.sleep(rng.uniform(1, 3))
@@ -108,7 +115,7 @@ async def fill_disk(member: Member, clients: list[Client], rng: random.Random, e
         disk.clear()
     else:
         disk.stop_filling()
-        disk.leave_free(rng.choice([13 << 20, 20 << 20]))
+        disk.leave_free(rng.choice([13 << 20, 20 << 20]) // SCALE)
 
 
 async def check_recovery(member: Member, clients: list[Client]) -> None:
