@@ -100,7 +100,7 @@ def test_reads_and_backups_go_on_when_another_program_takes_the_reserve(
                 content.write_text(json.dumps({"data": {"content": f"{number:02}{LARGE[2:]}"}}))
                 daemon.kubectl("patch", "configmap", "large", f"--patch-file={content}")
 
-        with pytest.raises(CommandFailed, match="objects can still be read\n"):
+        with pytest.raises(CommandFailed, match="the disk is full, and it has not happened"):
             rewrite_all()
         assert daemon.json("get", "configmap", "large")["data"]["content"][:2] > "05"
         daemon.podium("backup", "create", str(disk.parent / "backup.tar.gz"), "--data-dir", str(daemon.data_dir))
