@@ -1,9 +1,11 @@
 """The loop of an async test without a seed runs threads, and virtual time waits for them."""
 
 import asyncio
+import math
 import threading
 
 import anyio
+import anyio.from_thread
 import httpx
 import pytest
 from fastapi import Depends, FastAPI
@@ -47,6 +49,27 @@ def test_virtual_time_goes_on_for_a_thread_that_waits_for_it(way, monkeypatch):
         return asyncio.get_running_loop().time()
 
     assert run_without_seed(main()) == 3600
+
+
+def test_a_task_that_polls_in_a_thread_does_not_stop_virtual_time(monkeypatch):
+    monkeypatch.setattr(threads, "THREAD_SECONDS", 0.01)
+
+    async def main():
+        timer = asyncio.create_task(asyncio.sleep(3600))
+        while not timer.done():
+            await asyncio.to_thread(threading.Event().wait, 0.002)
+
+    run_without_seed(main())
+
+
+def test_virtual_time_does_not_wait_for_the_threads_of_another_loop(monkeypatch):
+    monkeypatch.setattr(threads, "THREAD_SECONDS", math.inf)
+    has_started, may_end = threading.Event(), threading.Event()
+    with anyio.from_thread.start_blocking_portal() as portal:
+        portal.start_task_soon(anyio.to_thread.run_sync, lambda: has_started.set() or may_end.wait())
+        has_started.wait()
+        assert run_without_seed(asyncio.sleep(3600, "done")) == "done"
+        may_end.set()
 
 
 def test_a_def_endpoint_with_a_dependency_calls_the_cluster():

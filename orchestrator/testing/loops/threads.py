@@ -1,9 +1,10 @@
 """The event loop of an async test that has neither a seed nor another runner. It is deterministic without threads."""
 
 import asyncio
-import math
+import sys
 import threading
 import time
+import traceback
 from collections.abc import Callable
 from typing import Any
 
@@ -11,8 +12,9 @@ from actors.testing import DeterministicLoop
 from actors.testing.loop import list_working_anyio_threads
 
 THREAD_SECONDS = 5.0
-"""The most real time for which virtual time stands still while a thread works. The thread may wait for virtual time."""
+"""The most real time for which threads can hold virtual time without a break. They may wait for virtual time."""
 POLL_SECONDS = 0.001
+"""For how long they hold each further jump of the time."""
 
 
 class ThreadTolerantLoop(DeterministicLoop):
@@ -25,27 +27,36 @@ class ThreadTolerantLoop(DeterministicLoop):
         self._has_callback = threading.Event()
         self._earlier_threads = set(threading.enumerate())
         self._calls: set[asyncio.Future[Any]] = set()
-        self._deadlines: dict[object, float] = {}
-        """For each working call or thread, the real time at which virtual time goes on without it."""
+        self._patience_seconds = THREAD_SECONDS
 
     def _wait(self, timeout: float | None) -> None:
-        if timeout == 0 and not self._deadlines:
-            return
-        now, working = time.perf_counter(), [*self._calls, *list_working_anyio_threads()]
-        self._deadlines = {work: self._deadlines.get(work, now + THREAD_SECONDS) for work in working}
         if timeout == 0:
             return
-        if working:
-            self.on_thread_use()
-        if max(self._deadlines.values(), default=-math.inf) > now or (working and timeout is None):
-            self._has_callback.wait(POLL_SECONDS)
-        elif timeout is None and set(threading.enumerate()) - self._earlier_threads:
-            self._has_callback.wait(THREAD_SECONDS)  # Nothing tells whether the program's own thread is at work.
+        if self._calls or not all(map(self._works_for_other_loop, list_working_anyio_threads())):
+            self._wait_for_threads(timeout)
+        else:
+            self._patience_seconds = THREAD_SECONDS
+            if timeout is None and set(threading.enumerate()) - self._earlier_threads:
+                self._has_callback.wait(THREAD_SECONDS)  # Nothing tells whether the program's own thread is at work.
             if not self._has_callback.is_set():
                 super()._wait(timeout)
-        elif not self._has_callback.is_set():
-            super()._wait(timeout)
         self._has_callback.clear()
+
+    def _wait_for_threads(self, timeout: float | None) -> None:
+        if timeout is not None and self._patience_seconds <= 0:
+            self._patience_seconds = POLL_SECONDS
+            super()._wait(timeout)
+        else:
+            started_at = time.perf_counter()
+            self._has_callback.wait(POLL_SECONDS)
+            self._patience_seconds -= time.perf_counter() - started_at
+
+    def _works_for_other_loop(self, worker: threading.Thread) -> bool:
+        """All loops share anyio's threads. Only a worker's stack has the future that it will complete."""
+        top = sys._current_frames().get(worker.ident or 0)
+        frames = [frame for frame, _ in traceback.walk_stack(top)] if top else []
+        futures = (frame.f_locals.get("future") for frame in frames if "anyio" in frame.f_code.co_filename)
+        return any(isinstance(future, asyncio.Future) and future.get_loop() is not self for future in futures)
 
     def _write_to_self(self) -> None:
         self._has_callback.set()
