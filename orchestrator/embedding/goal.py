@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from types import CodeType, FunctionType
 from typing import Any
 
 from orchestrator.api.rollout_state import get_rollout_state
@@ -84,6 +85,18 @@ def _is_caused_by_missing_field(error: Exception) -> bool:
     if isinstance(error, AttributeError | TypeError):
         return "NoneType" in str(error)
     return isinstance(error, KeyError | IndexError | StopIteration)
+
+
+def depends_only_on_object(goal: Goal) -> bool:
+    """False for a function that may read anything else, such as the time or a fake."""
+    if isinstance(goal, str):
+        return True
+    if not isinstance(goal, FunctionType) or goal.__closure__ or goal.__defaults__ or goal.__kwdefaults__:
+        return False
+    codes = [goal.__code__]
+    for code in codes:
+        codes += [constant for constant in code.co_consts if isinstance(constant, CodeType)]
+    return all(goal.__globals__.keys().isdisjoint(code.co_names) for code in codes)
 
 
 def is_condition_goal(goal: Goal) -> bool:

@@ -43,6 +43,7 @@ from orchestrator.embedding.goal import (
     FunctionGoal,
     Goal,
     build_goal_predicate,
+    depends_only_on_object,
     describe_goal,
     has_outdated_status,
     is_condition_goal,
@@ -310,6 +311,7 @@ class ClusterVerbs:
         deadline = start_time + timeout
         extension = WaitExtension(self._runtime.http_server, timeout)
         scope = namespace or self.namespace if kind.namespaced else ""
+        is_polled = not depends_only_on_object(goal)
         pauses = WaitPauses(self._runtime, WatchQuery(kind, scope, fields=f"metadata.name={name}"))
         with self._runtime.let_time_pass(), closing(pauses):
             while True:
@@ -337,7 +339,7 @@ class ClusterVerbs:
                     if extension.has_new_requests():
                         deadline = now + timeout
                     continue
-                await pauses.pause(now - start_time, deadline - now)
+                await pauses.pause(now - start_time, deadline - now, partial(is_met, obj) if is_polled else None)
             evidence = await gather_evidence(self._runtime, kind, obj)
         if not obstacle and isinstance(is_met, FunctionGoal) and is_met.error is not None:
             obstacle = f"it raises {type(is_met.error).__name__}: {is_met.error}"

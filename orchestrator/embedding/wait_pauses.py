@@ -1,7 +1,8 @@
 """The pauses between the checks of a ``wait``. They grow with the wait, and a change of the object ends a long one."""
 
 import asyncio
-from contextlib import aclosing
+from collections.abc import Callable
+from contextlib import aclosing, suppress
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
@@ -15,7 +16,7 @@ FIRST_POLL_SECONDS = 0.005
 """The first pause in real time, where most goals are met within milliseconds."""
 REAL_SHARE = 1 / 8
 VIRTUAL_SHARE = 1 / 32
-"""Each pause is this share of the time waited so far. A goal that depends on more than its object is met that late."""
+"""Each pause is this share of the time waited so far."""
 
 
 class WaitPauses:
@@ -23,14 +24,16 @@ class WaitPauses:
 
     def __init__(self, runtime: EmbeddedRuntime, query: WatchQuery) -> None:
         self._runtime, self._query = runtime, query
-        self._is_over = asyncio.Event()
+        self._has_changed = False
+        self._alarm = asyncio.Event()
         self._watch: asyncio.Task[None] | None = None
 
     def close(self) -> None:
         if self._watch is not None:
             self._watch.cancel()
 
-    async def pause(self, waited_seconds: float, remaining_seconds: float) -> None:
+    async def pause(self, waited_seconds: float, remaining_seconds: float, is_met: Callable[[], bool] | None) -> None:
+        """``is_met`` is for a goal that can be met without a change of the object. It is polled during the pause."""
         if self._runtime.is_virtual:
             seconds = max(min(VIRTUAL_SHARE * waited_seconds, remaining_seconds), POLL_SECONDS)
         else:
@@ -41,20 +44,28 @@ class WaitPauses:
             self._watch = self._runtime.watch_tasks.start(self._follow_changes(), "changes for wait")
             await self._runtime.system.clock.sleep(POLL_SECONDS)  # The object may change before the watch opens.
         else:
-            await self._wait_for_change(seconds)
+            await self._wait_for_change(seconds, is_met)
 
-    async def _wait_for_change(self, seconds: float) -> None:
-        timer = self._runtime.system.clock.call_later(seconds, self._is_over.set)
-        try:
-            await self._is_over.wait()
-        finally:
-            timer.cancel()
-            self._is_over.clear()
+    async def _wait_for_change(self, seconds: float, is_met: Callable[[], bool] | None) -> None:
+        steps = 1 if is_met is None else int(seconds / POLL_SECONDS)
+        for _ in range(steps):
+            timer = self._runtime.system.clock.call_later(POLL_SECONDS if is_met else seconds, self._alarm.set)
+            try:
+                await self._alarm.wait()
+            finally:
+                timer.cancel()
+                self._alarm.clear()
+            if self._has_changed or (is_met is not None and is_met()):
+                break
+        self._has_changed = False
 
     async def _follow_changes(self) -> None:
-        try:
+        with suppress(StatusError, TransportError):  # The next pause opens another watch.
             async with aclosing(watch_changes(self._runtime.system, self._runtime.client, self._query, 0)) as changes:
                 async for _ in changes:
-                    self._is_over.set()
-        except StatusError, TransportError:  # The next pause opens another watch.
-            self._is_over.set()
+                    self._end_pause()
+        self._end_pause()
+
+    def _end_pause(self) -> None:
+        self._has_changed = True
+        self._alarm.set()
