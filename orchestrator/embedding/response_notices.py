@@ -29,6 +29,8 @@ class ResponseNotices:
         self._get_record = get_record
         self.definitions: Cache | None = None
         """The cluster's CustomResourceDefinitions."""
+        self.program_writes = 0
+        """How many writes the program has sent by mailbox. A batch counts as one."""
         self.operator_users: set[str] = set()
         """The ServiceAccounts as which operators run. A test may well expect that another user is refused."""
 
@@ -90,11 +92,13 @@ class NoticingTransport:
     async def request(self, request: Request) -> Response:
         response = await self._inner.request(request)
         if request.verb not in READ_VERBS:
+            self._notices.program_writes += 1
             self._notices.record_response(ADMIN_IDENTITY.user, request, response)
         return response
 
     async def batch(self, requests: list[Request]) -> list[Response]:
         responses = await self._inner.batch(requests)
+        self._notices.program_writes += 1
         for request, response in zip(requests, responses, strict=True):
             if response.warnings:
                 self._notices.record_warnings(request.target, response.warnings)

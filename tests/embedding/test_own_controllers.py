@@ -8,7 +8,7 @@ import pytest
 import podium.testing
 from orchestrator.embedding.errors import ControllerLoop, NoSuchServiceAccount
 from orchestrator.embedding.verbs import get_runtime
-from podium import Apply, Cluster, RequeueAfter, SetCondition, SetStatus, Unmet
+from podium import Apply, Cluster, Controller, RequeueAfter, SetCondition, SetStatus, Unmet
 from tests.controllers.applied_manifests import WORKLOAD
 from tests.controllers.tenants import (
     build_config_map,
@@ -157,6 +157,29 @@ def test_a_loop_fails_with_its_object_and_its_write(loop, has_seed, monkeypatch)
                 await cluster.wait("tenant/a", "Ready", timeout=1)
 
     podium.testing.run(main(), seed=1) if has_seed else asyncio.run(main())
+
+
+async def test_reconciles_that_the_program_causes_are_no_loop(cluster, monkeypatch):
+    monkeypatch.setattr("orchestrator.embedding.own_controllers.monitor.MAX_EXCESS_RECONCILES", 5)
+    await cluster.run(define_controller(lambda obj, _: SetStatus({"labels": len(obj.labels)})))
+    await cluster.apply(build_tenant())
+    for number in range(1, 81):
+        await cluster.patch("tenant/a", {"metadata": {"labels": {f"label-{number}": ""}}})
+    await cluster.wait("tenant/a", lambda tenant: tenant.status.labels == 80)
+
+
+async def test_a_controller_can_read_its_default_manager_and_rename_its_connection(cluster):
+    class Tenants(Controller, kind="tenants.example.com/v1"):
+        def __init__(self, client, caches, recorder):
+            super().__init__(client, caches, recorder)
+
+        def plan(self, obj, observed, now):
+            return SetStatus({"manager": self.manager})
+
+    await cluster.run(Tenants)
+    await cluster.apply(build_tenant())
+    tenant = await cluster.wait("tenant/a", lambda tenant: tenant.status.manager)
+    assert tenant.status.manager == "podium-controller/tenants.example.com/tenants"
 
 
 async def test_a_status_can_be_written_by_hand_while_its_controller_is_stopped(cluster):

@@ -85,7 +85,7 @@ class RequestCounter:
         row.kind = row.kind or _find_kind(exchange, row)  # The request may have loaded a new definition.
         row.conflicts += response.status == HTTPStatus.CONFLICT
         row.forbidden += response.status == HTTPStatus.FORBIDDEN and _is_denied(response)
-        row.unchanged += exchange.changed_nothing
+        row.unchanged += exchange.changed_nothing and "dryRun" not in exchange.request.query
         return response
 
     async def _follow_watch(self, call_next: Handler, exchange: Exchange, key: RowKey) -> web.StreamResponse:

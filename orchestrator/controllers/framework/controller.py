@@ -5,7 +5,7 @@ from contextlib import aclosing, suppress
 from datetime import UTC, datetime
 from functools import cached_property
 from inspect import isasyncgenfunction, iscoroutinefunction
-from typing import TYPE_CHECKING, Any, ClassVar, assert_never
+from typing import TYPE_CHECKING, Any, ClassVar, assert_never, cast
 
 import msgspec
 
@@ -51,6 +51,17 @@ class PlanProgress(msgspec.Struct):
     """The label of the kind, the namespace and the name of each object that the caches may show as it was before."""
 
 
+class _DefaultManager:
+    """Gives each running controller a field manager of its own. A class has none."""
+
+    def __get__(self, controller: Controller | None, owner: type) -> str:
+        return "" if controller is None else _build_default_manager(controller)
+
+
+def _build_default_manager(controller: Controller) -> str:
+    return managers.build_default_manager(controller.kind, controller.context.path.rpartition("/")[2])
+
+
 class Controller(Reconciler):
     """A controller of one kind.
 
@@ -64,7 +75,7 @@ class Controller(Reconciler):
     """Kinds whose changes trigger a reconcile of the object that owns them."""
     finalizer: ClassVar[str] = ""
     """The finalizer that is put on every reconciled object, and removed when ``cleanup`` is done; "" for none."""
-    manager: ClassVar[str] = ""
+    manager: ClassVar[str] = cast(str, _DefaultManager())
     """The field manager of what ``Apply`` writes. By default it consists of the kind and the controller's name."""
     former_managers: ClassVar[Sequence[str]] = ()
     """The managers that this controller had before a renaming. ``Apply`` takes over their fields."""
@@ -259,16 +270,13 @@ class Controller(Reconciler):
         from orchestrator.controllers.framework.applying import Applier  # No built-in controller applies objects.
 
         names = [self.former_managers] if isinstance(self.former_managers, str) else self.former_managers
-        former = {*names, self.__default_manager if self.manager else managers.SHARED_MANAGER}
+        default = _build_default_manager(self)
+        former = {*names, managers.SHARED_MANAGER if self.manager == default else default}
         return Applier(self, self.__obstacles, former_managers=former, owned_labels=self._owned_kinds)
 
     @property
     def _field_manager(self) -> str:
-        return self.manager or self.__default_manager
-
-    @cached_property
-    def __default_manager(self) -> str:
-        return managers.build_default_manager(self.kind, self.context.path.rpartition("/")[2])
+        return self.manager
 
     @cached_property
     def _owned_kinds(self) -> dict[str, Kind]:

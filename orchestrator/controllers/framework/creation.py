@@ -52,7 +52,8 @@ def create_controller(
 def _takes_connection(controller: type[Controller]) -> bool:
     """Whether the constructor is that of ``Controller``, or passes its arguments on to it as the built-in ones do."""
     parameters = _read_signature(controller).parameters
-    return "informers" in parameters or any(each.kind is Parameter.VAR_POSITIONAL for each in parameters.values())
+    has_connection = "informers" in parameters or "recorder" in parameters
+    return has_connection or any(each.kind is Parameter.VAR_POSITIONAL for each in parameters.values())
 
 
 def _read_signature(controller: type[Controller]) -> inspect.Signature:

@@ -15,7 +15,9 @@ from orchestrator.kubelet.runtime.notices import Cause
 USUAL_RECONCILES = 50
 """How often an object may be reconciled at one instant of virtual time before that counts towards a loop."""
 MAX_EXCESS_RECONCILES = 1000
-"""The further reconciles, of all objects together, at which a controller is taken to be in a loop."""
+"""The further reconciles of one object at which a controller is taken to be in a loop."""
+MAX_LOOPING_OBJECTS = 20
+"""The same limit for all objects together is this many times as high, so that many loops end in time."""
 INVALID_CODES = (400, 422)
 """The refusals that no retry of the same request cures."""
 
@@ -29,8 +31,10 @@ class ControllerMonitor:
         self._instant = 0.0
         self._reconciles: Counter[str] = Counter()
         """By key, at ``_instant``."""
-        self._excess = 0
+        self._excess: Counter[str] = Counter()
         """Counts over several instants in a row, because some clocks move on while a loop runs."""
+        self._total_excess = 0
+        self._program_requests = 0
 
     def record_reconcile(self, controller: Controller, key: str, failure: Exception | None) -> None:
         write = self._transport.take_last_write()
@@ -59,13 +63,21 @@ class ControllerMonitor:
         return not isinstance(failure, TransportError)
 
     def _is_looping(self, key: str) -> bool:
-        if (now := self._runtime.system.clock.monotonic()) != self._instant:
-            if max(self._reconciles.values(), default=0) <= USUAL_RECONCILES:
-                self._excess = 0
-            self._instant, self._reconciles = now, Counter()
+        """Reconciles count only while the program sends nothing, because its own writes cause reconciles too."""
+        runtime = self._runtime
+        server = runtime.http_server
+        requests = runtime.response_notices.program_writes + (0 if server is None else server.requests)
+        now = runtime.system.clock.monotonic()
+        if now != self._instant or requests != self._program_requests:
+            if requests != self._program_requests or max(self._reconciles.values(), default=0) <= USUAL_RECONCILES:
+                self._excess, self._total_excess = Counter(), 0
+            self._instant, self._program_requests, self._reconciles = now, requests, Counter()
         self._reconciles[key] += 1
-        self._excess += self._reconciles[key] > USUAL_RECONCILES
-        return self._excess == MAX_EXCESS_RECONCILES and self._reconciles[key] > USUAL_RECONCILES
+        if self._reconciles[key] <= USUAL_RECONCILES:
+            return False
+        self._excess[key] += 1
+        self._total_excess += 1
+        return max(self._excess[key], self._total_excess // MAX_LOOPING_OBJECTS) >= MAX_EXCESS_RECONCILES
 
     def _end_loop(self, controller: Controller, key: str, write: Request | None) -> None:
         """Without the controller, time can go on, and the method that waits can raise the error."""
