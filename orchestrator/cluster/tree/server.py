@@ -182,7 +182,9 @@ class ServerBranch:
         config = self._config
         assert config.data_dir is not None
         assert config.history is not None
-        return HistoryRecorder(self._store, config.data_dir / "history", config.history, config.encryption_keys)
+        return HistoryRecorder(
+            self._store, config.data_dir / "history", config.history, config.encryption_keys, on_etcd=bool(config.store)
+        )
 
 
 def build_gateway_spec(store: StoreRef, data_dir: Path) -> ChildSpec:

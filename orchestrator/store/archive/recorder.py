@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, assert_never, cast
 
-from actors import Actor, AskTimeout, Exit, Ref, Refused
+from actors import Actor, ActorError, AskTimeout, Exit, Ref, Refused
 from actors.delays import align_delay
 from orchestrator.health import BackgroundWork
 from orchestrator.store.archive.blocks import BlockCodec, decode_changes
@@ -57,6 +57,7 @@ MIN_CHANGES = 256
 FLUSH_SECONDS = 240.0
 """Half of the time for which the store keeps a change."""
 ASK_SECONDS = 30.0
+LAST_FETCH_SECONDS = 3.0
 PAGE_SIZE = 500
 """The number of values read from the store at a time when a segment begins with the whole state."""
 PAGE_BYTES = 1 << 20
@@ -85,16 +86,23 @@ RECORDER_START = BackgroundWork(
 class HistoryRecorder(Actor):
     """The actor that records the store's changes in files and serves reads of them.
 
-    ``key_file`` holds the encryption keys of the store, if it has any.
+    ``key_file`` holds the encryption keys of the store, if it has any. ``on_etcd`` says that the store forgets the
+    times of its changes when it stops.
     """
 
     def __init__(
-        self, store: Ref[StoreRequest], folder: Path, retention: ArchiveRetention, key_file: Path | None = None
+        self,
+        store: Ref[StoreRequest],
+        folder: Path,
+        retention: ArchiveRetention,
+        key_file: Path | None = None,
+        on_etcd: bool = False,
     ) -> None:
         self._store = store
         self._folder = folder
         self._retention = retention
         self._key_file = key_file
+        self._on_etcd = on_etcd
         self._files = ArchiveFiles(folder, retention)
         """``start`` replaces this value when it has read the keys. ``stop`` also runs if the keys cannot be read."""
         self._through = 0
@@ -129,8 +137,14 @@ class HistoryRecorder(Actor):
             self.context.log.warning("a file of the recorded history is damaged and was set aside", reason=damaged)
 
     async def stop(self, exit: Exit) -> None:
-        """Stop without a last fetch: the changes since the last batch are fetched after the next start."""
-        await self._run_on_files(self._files.close)
+        """The changes since the last batch are fetched after the next start, unless they would lose their times."""
+        try:
+            if self._on_etcd and self._is_resumed and not (exit.abnormal or self._disabled_reason):
+                with suppress(TimeoutError, ActorError, ArchiveTooSmall, *WRITE_ERRORS):
+                    async with asyncio.timeout(LAST_FETCH_SECONDS):
+                        await self._fetch_committed_changes()
+        finally:
+            await self._run_on_files(self._files.close)
 
     async def receive(self, message: RecorderRequest | ChangesAvailable) -> Any:
         match message:

@@ -101,3 +101,15 @@ async def test_only_the_versions_that_are_asked_for_are_read(site, monkeypatch):
     monkeypatch.setattr(ArchiveSegment, "_read_block", count_changes)
     assert [value[0] for value in await site.list_values("large", max_bytes=1_000_000)] == [11, 10]
     assert len(read_changes) == 2
+
+
+async def test_on_etcd_the_changes_are_recorded_before_the_store_forgets_their_times(tmp_path):
+    async with ThreadlessSystem() as system:
+        store = await system.spawn(child(Store, MemoryLog(), name="store"))
+        recorder = await system.spawn(child(HistoryRecorder, store, tmp_path, ArchiveRetention(), None, True))
+        await recorder.ask(ListGaps())
+        revision = (await store.ask(Batch([Change("x", (b"1",))]))).revision
+    recorded = files.ArchiveFiles(tmp_path, ArchiveRetention())
+    recorded.open()
+    assert recorded.last_revision == revision
+    recorded.close()
