@@ -21,9 +21,9 @@ def require_volume_files(volume: Object) -> None:
 
 
 def find_retained_volume(session: CommandSession, claim: Object) -> Object | None:
-    """The volume that a deleted claim gets back; None if the claim named none. Raises ``CommandError``."""
+    """The volume that a deleted claim gets back; None if the claim had none. Raises ``CommandError``."""
     name, title = claim["spec"].get("volumeName"), f"persistentvolumeclaim/{claim['metadata']['name']}"
-    if not name:
+    if not name or claim.get("status", {}).get("phase") == "Pending":
         return None
     volumes = session.find_resource(VOLUMES)
     try:
@@ -63,8 +63,10 @@ def reserve_volume(session: CommandSession, volume: Object) -> None:
 
 
 def _loses_files(volume: Object) -> bool:
-    """Whether the files of the volume are deleted when its claim is gone."""
+    """Whether the files of the volume are deleted when its claim is gone. In the phase Failed, nothing could."""
     spec = volume["spec"]
+    if volume.get("status", {}).get("phase") == "Failed":
+        return False
     was_bound = bool((spec.get("claimRef") or {}).get("uid"))
     return was_bound and spec.get("persistentVolumeReclaimPolicy") in ("Delete", "Recycle")
 

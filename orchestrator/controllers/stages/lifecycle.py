@@ -9,6 +9,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.controllers.stages.queries import QueryResults, StageQueries
 from orchestrator.controllers.stages.stage import OverridableValue, Stage, StageExpression, StageRequirement
+from orchestrator.controllers.stages.typed_objects import ZERO_TIME
 
 
 class NextStage(NamedTuple):
@@ -134,6 +135,8 @@ def _resolve_seconds(amount: OverridableValue, results: QueryResults, now: float
     """The seconds that ``amount`` reads from the object (a duration, or the time until a timestamp), or its default."""
     values = results[amount.source] if amount.source else None
     if not values or not isinstance(values[0], str):
+        return amount.value
+    if amount.source and amount.source.language == "cel" and values[0] in ("", ZERO_TIME):  # The field is unset.
         return amount.value
     if not values[0]:
         return None

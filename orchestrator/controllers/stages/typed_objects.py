@@ -6,10 +6,11 @@ from orchestrator.api.cel.library.times import parse_timestamp
 from orchestrator.api.cel.values import TYPES
 from orchestrator.api.schema import Type
 
+ZERO_TIME = "0001-01-01T00:00:00Z"
 _TIMES = ("time", "micro_time")
 _ZEROS: dict[str, Any] = {
     **dict.fromkeys(("int32", "int64", "int_or_string"), 0),
-    **dict.fromkeys(_TIMES, "0001-01-01T00:00:00Z"),
+    **dict.fromkeys(_TIMES, ZERO_TIME),
     "string": "",
     "boolean": False,
     "number": 0.0,

@@ -6,6 +6,7 @@ import shlex
 
 import pytest
 
+from orchestrator.cli.verb.undelete_volumes import require_volume_files
 from orchestrator.embedding.blocking import run_on_cluster
 from orchestrator.store.archive import files
 from orchestrator.store.protocol import Compact
@@ -72,12 +73,26 @@ def test_a_claim_gets_its_retained_volume_back(site):
 
 def test_a_claim_whose_files_are_gone_comes_back_only_empty(site):
     site.bind_claim("gone", "Delete")
+    annotations = {"pv.kubernetes.io/provisioned-by": "example.com/disks"}  # Its provisioner deletes the files.
+    site.cluster.patch("pv/gone", {"metadata": {"annotations": annotations}})
     site.run("delete pvc gone")
     assert "the files of persistentvolumeclaim/gone are gone" in site.run("undelete pvc/gone", 1)
     site.run("delete pv gone --ignore-not-found")
     assert "the files of persistentvolume/gone are gone" in site.run("undelete pv/gone", 1)
     site.run(re.search(r"are gone.*For an empty claim, run `podium (.*)`", site.run("undelete pvc/gone", 1))[1])
     assert "volumeName" not in site.cluster.get("pvc/gone")["spec"]
+
+
+def test_a_claim_that_never_got_its_volume_comes_back(site):
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "volumeName": "later"}
+    site.cluster.apply({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "a"}, "spec": spec})
+    site.run("delete pvc a")
+    site.run("undelete pvc/a")
+
+
+def test_a_volume_that_could_not_be_deleted_still_has_its_files():
+    spec = {"claimRef": {"uid": "1"}, "persistentVolumeReclaimPolicy": "Delete"}
+    require_volume_files({"metadata": {"name": "nfs"}, "spec": spec, "status": {"phase": "Failed"}})
 
 
 def test_every_command_marks_or_refuses_a_gap(site, monkeypatch):

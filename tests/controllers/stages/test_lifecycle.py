@@ -146,3 +146,9 @@ def test_a_selector_that_fails_is_remembered_with_its_error():
     )
     assert not lifecycle.has_matching_stage(POD)
     assert lifecycle.failures == {"one": "self.spec.typo: no such key: typo"}
+
+
+@pytest.mark.parametrize("field", ["metadata.deletionTimestamp", "status.reason"])
+def test_a_delay_from_an_unset_field_has_its_default(field):
+    delay = {"durationMilliseconds": 600_000, "durationFrom": {"cel": {"expression": f"self.{field}"}}}
+    assert 600 in StageLifecycle([stage(delay=delay)], "Pod").choose_next_stage(POD, Random(0), NOW)
