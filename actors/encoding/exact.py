@@ -9,7 +9,6 @@ import re
 import sys
 from collections import Counter, OrderedDict, deque
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from enum import Enum
@@ -278,11 +277,11 @@ class ExactReader:
             raise Inexact(f"{data.name} is not a model")
         values = self._read_fields(cls, data, plain)
         private = {name: self.read(item) for name, item in data.private.items() if name in cls.__private_attributes__}
-        model = _create_or_validate_model(cls, data, values, set(private), plain if data.plain is None else data.plain)
+        plain = plain if data.plain is None else data.plain
+        if not data.complete:
+            plain = _limit_edited_fields(cls, data, plain)
+        model = _create_or_validate_model(cls, data, values, set(private), plain)
         vars(model).update(values)
-        for name, (signature, *form) in () if data.complete else data.fields.items():
-            if name not in values and form and compute_field_signatures(cls).get(name) == signature:
-                vars(model)[name] = self._restore_unedited(vars(model)[name], form[0])
         if model.__pydantic_extra__ is not None:
             extra = {name: self.read(item) for name, item in data.extra.items() if name not in vars(model)}
             model.__pydantic_extra__.update(extra)
@@ -292,25 +291,6 @@ class ExactReader:
         model.model_fields_set.difference_update(values)
         model.model_fields_set.update(known_names.intersection(data.fields_set))
         return model
-
-    def _restore_unedited(self, value: Any, form: Any) -> Any:
-        """Give a validated ``value`` the parts that a migration has left alone. ``relocation`` writes these forms."""
-        match form:
-            case ["edited", dict(parts), dict(signatures)] if list_record_fields(value.__class__) is not None:
-                for name, part in parts.items():
-                    if name in signatures and compute_field_signatures(value.__class__).get(name) == signatures[name]:
-                        restored = self._restore_unedited(getattr(value, name), part)
-                        object.__setattr__(value, name, restored)
-            case ["edited", dict(parts), limit] if isinstance(value, list | dict | deque):
-                for key, part in parts.items():
-                    if key in (value if isinstance(value, dict) else range(len(value))):
-                        value[key] = self._restore_unedited(value[key], part)
-                if isinstance(value, deque) and isinstance(limit, int) and len(value) <= limit:
-                    return deque(value, limit)
-            case _:
-                with suppress(Inexact):
-                    return self.read(form)
-        return value
 
     def _read_fields(self, cls: type, data: ModelData, plain: Any) -> dict[str, Any]:
         """The values of the fields that have the same type here."""
@@ -353,6 +333,26 @@ def _iter_class_names(exact: Any) -> Iterator[str]:
     elif isinstance(exact, list) and exact[0] in FORMS:
         for part in exact[1:]:
             yield from _iter_class_names(part)
+
+
+def _limit_edited_fields(cls: Any, data: ModelData, plain: Any) -> Any:
+    """Give the deques in the edited fields their limits. This precedes validation, which may reorder or drop items."""
+    signatures = compute_field_signatures(cls)
+    forms = {
+        name: form[0] for name, (signature, *form) in data.fields.items() if form and signatures.get(name) == signature
+    }
+    return _apply_limits(forms.get("root") if cls.__pydantic_root_model__ else ["edited", forms, None], plain)
+
+
+def _apply_limits(form: Any, plain: Any) -> Any:
+    """``relocation`` writes these forms. A deque that has outgrown its limit keeps its items instead."""
+    match form, plain:
+        case ["edited", parts, _], dict():
+            return {key: _apply_limits(parts.get(key), item) for key, item in plain.items()}
+        case ["edited", parts, limit], list():
+            items = [_apply_limits(parts.get(index), item) for index, item in enumerate(plain)]
+            return items if limit is None or len(items) > limit else deque(items, limit)
+    return plain
 
 
 def _create_record(cls: Any, attributes: dict[str, Any]) -> Any:

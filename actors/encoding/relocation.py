@@ -14,6 +14,8 @@ from actors.encoding.typed import Formats, Position, TypedCodec, find_parts, los
 
 Path = tuple[Any, ...]
 """The keys and indexes that lead to a part. Unlike a position, a path stays valid when other keys are removed."""
+NO_LIMITS: list[Any] = ["edited", {}, None]
+"""The form of an edited part without a bounded deque."""
 
 
 class Origin(NamedTuple):
@@ -88,24 +90,40 @@ class Relocation:
 
     def _subtract_all(self, forms: dict[Any, Any], old: dict[Any, Any], new: dict[Any, Any]) -> dict[Any, Any]:
         parts = {key: self._subtract(forms[key], old[key], new[key]) for key in forms if key in old and key in new}
-        return {key: form for key, form in parts.items() if form != ["edited"]}
+        return {key: form for key, form in parts.items() if form != NO_LIMITS}
 
     def _subtract(self, form: Any, old: Any, new: Any) -> Any:
-        """``form`` without the parts in which ``new`` differs from ``old``. A model in it has its own correction."""
-        if self._formats.encode(old) == self._formats.encode(new):
-            return form
+        """Validation decides the value of an edited field. A model in it has its own correction."""
+        return form if self._formats.encode(old) == self._formats.encode(new) else self._find_limits(form, old, new)
+
+    def _find_limits(self, form: Any, old: Any, new: Any) -> list[Any]:
+        """The limit of ``new`` if it is a deque, and those of its parts by their keys or indexes."""
+        limit = None
         match form, old, new:
-            case ((["record", _, signatures, attributes] | ["edited", attributes, dict(signatures)]), dict(), dict()):
-                return ["edited", self._subtract_all(attributes, old, new), signatures]
-            case ["dict" | "OrderedDict" | "Counter", *parts], dict(), dict() if len(parts) == 2 * len(old):
-                return ["edited", self._subtract_all(dict(zip(old, parts[1::2], strict=True)), old, new), None]
-            case ((["list", *items] | ["deque", ["list", *items], _]), list(), list()):
-                by_index = (dict(enumerate(parts)) for parts in (items, old, new))
-                return ["edited", self._subtract_all(*by_index), form[2] if form[0] == "deque" else None]
+            case ["record", _, _, forms], dict(), dict():
+                pass
+            case ["dict" | "OrderedDict", *parts], dict(), dict() if len(parts) == 2 * len(old):
+                forms = dict(zip(old, parts[1::2], strict=True))
+            case ["list" | "tuple", *items], list(), list():
+                forms = dict(enumerate(items))
+            case ["deque", ["list", *items], limit], list(), list():
+                forms = dict(enumerate(items))
             case ["edited", forms, limit], dict() | list(), _ if type(new) is type(old):  # by an earlier migration
-                by_key = (parts if isinstance(parts, dict) else dict(enumerate(parts)) for parts in (old, new))
-                return ["edited", self._subtract_all(forms, *by_key), limit]
-        return ["edited"]
+                pass
+            case _:
+                return NO_LIMITS
+        pairs = [(key, source) for key, source in self._pair_keys(old, new) if source in forms]
+        limits = {key: self._find_limits(forms[source], old[source], new[key]) for key, source in pairs}
+        return ["edited", {key: part for key, part in limits.items() if part != NO_LIMITS}, limit]
+
+    def _pair_keys(self, old: Any, new: Any) -> Iterator[tuple[Any, Any]]:
+        """The key or index of each collection in ``new``, and that of its source in ``old``."""
+        old_items, new_items = (parts if isinstance(parts, dict) else dict(enumerate(parts)) for parts in (old, new))
+        keys_by_id = {id(item): key for key, item in old_items.items()}
+        for key, item in new_items.items():
+            source = keys_by_id.get(id(self._originals.get(id(item), item)), key)
+            if isinstance(item, dict | list) and source in old_items:
+                yield key, source
 
     def _find_origin(self, path: Path, data: Any) -> Origin | None:
         twins = self._by_content.get(self._encode_content(data), {})

@@ -68,3 +68,48 @@ async def test_edits_of_a_model_change_nothing_else(names, warnings):
         loaded = await load(store, Window, **steps)
         assert repr(loaded) == repr(expected)
     assert warnings == []
+
+
+@dataclasses.dataclass
+class Square:
+    side: int
+    area: int = 0
+
+    def __post_init__(self):
+        self.area = self.side**2
+
+
+class Sheet(pydantic.BaseModel):
+    tags: Annotated[list[str], pydantic.AfterValidator(sorted)] = ["b", "c"]
+    newest: Annotated[list[int], pydantic.AfterValidator(lambda items: items[-3:])] = [1, 2, 3]
+    ranks: Annotated[dict[str, int], pydantic.AfterValidator(lambda ranks: dict.fromkeys(ranks, len(ranks)))] = {"a": 1}
+    square: Square = Square(2)
+    last: deque[int] = deque([1], 3)
+    panes: Annotated[list[Pane], pydantic.AfterValidator(lambda panes: panes[::-1])] = [Pane("a", deque([1], 2))]
+
+
+async def test_an_edited_field_ends_as_validation_leaves_it():
+    """SEMANTICS 22.15"""
+
+    def edit(self, saved):
+        sheet = saved["value"]
+        sheet["tags"].append("a")
+        sheet["newest"].append(4)
+        sheet["ranks"]["b"] = 0
+        sheet["square"]["side"] = 3
+        sheet["last"].append(2)
+        sheet["panes"].append({"title": "b", "last": []})
+        return saved
+
+    store, panes = MemoryStore(), [Pane("a", deque([1], 2)), Pane("b", deque())]
+    await load(store, Sheet, Sheet())
+    expected = Sheet(
+        tags=["a", "b", "c"],
+        newest=[2, 3, 4],
+        ranks={"a": 2, "b": 2},
+        square=Square(3),
+        last=deque([1, 2], 3),
+        panes=panes,
+    )
+    for _ in range(2):
+        assert repr(await load(store, Sheet, step=migration(1, defaults=True)(edit))) == repr(expected)
