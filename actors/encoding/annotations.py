@@ -40,6 +40,7 @@ Bindings = dict[Any, Any]
 """The types for which type variables stand."""
 MAX_CACHED_CLASSES = 4096
 _JSON_TYPES = (type(None), bool, int, float, str, bytes, Any, list, dict, Mapping, Sequence, Union)
+_ROOT_CLASSES = (("pydantic.main", "BaseModel"), ("msgspec", "Struct"))
 
 
 class Resolved(NamedTuple):
@@ -319,12 +320,13 @@ def _is_alias(hint: Any) -> bool:
 
 
 def _find_bound(variable: TypeVar) -> Any:
-    """The type of a variable without an argument."""
+    """The type of a variable without an argument. No decoder can choose among constraints, or among all models."""
     try:
-        bound = Union[variable.__constraints__] if variable.__constraints__ else variable.__bound__  # noqa: UP007
+        bound = variable.__bound__
     except NameError:  # Only type checkers know the bound.
         return Any
-    return Any if bound is None or is_protocol(find_class(bound)) else bound
+    is_root = isinstance(bound, type) and (bound.__module__, bound.__name__) in _ROOT_CLASSES
+    return Any if bound is None or is_root or is_protocol(find_class(bound)) else bound
 
 
 def _bind_parameters(generic: Any, arguments: tuple[Any, ...]) -> Bindings:

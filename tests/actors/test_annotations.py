@@ -253,3 +253,64 @@ class Chat(Actor):
             assert await chat.ask(message) == [cells.Text(content="a"), cells.Call("b")]
         with pytest.raises(ActorError, match=r"Lost cannot be packed.*Missing"):
             await chat.ask(cells.Lost())
+
+
+@pytest.mark.parametrize("name", ["Decorated", "Inheriting"])
+async def test_a_decorated_or_generic_receive_gets_messages_outside_its_annotation(run_cell, name):
+    """SEMANTICS 1.17"""
+    cells = run_cell("""
+import functools
+
+class Ping(Ask[int]):
+    pass
+
+def trace(method):
+    @functools.wraps(method)
+    async def call(*args, **kwargs):
+        return await method(*args, **kwargs)
+
+    return call
+
+class Decorated(Actor):
+    @trace
+    async def receive(self, message: Ping) -> int:
+        return 1
+
+class Base[M: Ping](Actor):
+    async def receive(self, message: M) -> int:
+        return 1
+
+class Inheriting(Base[Ping]):
+    pass
+""")
+    async with System() as system:
+        assert await (await system.spawn(getattr(cells, name))).ask(Total()) == 1
+
+
+async def test_a_reply_whose_type_variable_has_no_argument_is_exact_or_refused(run_cell):
+    """SEMANTICS 1.17"""
+    cells = run_cell("""
+from typing import Any, AnyStr
+
+class Echo(Ask[AnyStr]):
+    value: Any
+
+class User(BaseModel):
+    name: str
+
+class Get[T: BaseModel](Ask[T]):
+    pass
+
+class GetUser(Get[User]):
+    pass
+
+class Server(Actor):
+    async def receive(self, message: Echo | Get):
+        return message.value if isinstance(message, Echo) else User(name="ann")
+""")
+    async with System() as system:
+        server = await system.spawn(cells.Server)
+        assert [await server.ask(cells.Echo(value)) for value in ("a", b"a")] == ["a", b"a"]
+        assert await server.ask(cells.GetUser()) == cells.User(name="ann")
+        with pytest.raises(ActorError, match=r"Get reply cannot be packed.*User.*name its type in the annotation"):
+            await server.ask(cells.Get())
