@@ -363,7 +363,7 @@ class Codec:
         if code == WRAPPED:  # Without an annotation, the reader has no use for any other supplement.
             plain, supplement = split_extension(bytes(data))
             is_standalone = supplement[:1] == STANDALONE
-            return read_standalone(self.formats, supplement) if is_standalone else self.decode_value(plain)
+            return read_standalone(self.formats, plain, supplement) if is_standalone else self.decode_value(plain)
         raise ValueError(f"expected extension type {REF} (a ref), found {code}")
 
 

@@ -206,4 +206,6 @@ def _is_parametrization(cls: type, generic: type) -> bool:
 def _list_field_names(cls: Any) -> Iterable[str] | None:
     if is_pydantic_model(cls):
         return [*cls.model_fields, *cls.__private_attributes__, "model_extra"]
+    if issubclass(cls, Exception) and cls.__module__ == "builtins":
+        return ["args"]
     return None if issubclass(cls, tuple) else list_record_fields(cls)

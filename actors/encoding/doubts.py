@@ -9,7 +9,7 @@ import weakref
 from collections import abc
 from collections.abc import Callable, Collection
 from contextlib import suppress
-from datetime import date, datetime, time, timedelta
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from operator import call
@@ -19,7 +19,14 @@ from uuid import UUID
 import msgspec
 
 from actors.encoding.annotations import find_class, list_union_members, strip_metadata
-from actors.encoding.custom_types import SCALAR_TYPES, Address, find_registered_base, is_pydantic_model, is_record
+from actors.encoding.custom_types import (
+    SCALAR_TYPES,
+    Address,
+    Exact,
+    find_registered_base,
+    is_pydantic_model,
+    is_record,
+)
 from actors.encoding.declared import is_dict_union, is_typed_dict, iter_subclasses, read_field_types
 
 Test = Callable[[Any], bool]
@@ -45,13 +52,14 @@ _watched: weakref.WeakSet[type] = weakref.WeakSet()
 
 
 def is_plain(value: Any, permitted: frozenset[type] = _PLAIN_TYPES) -> bool:
-    """Whether ``value``, which must have no cycle, has only refs and parts of the ``permitted`` types."""
+    """Whether ``value``, which must have no cycle, has only refs, times in UTC and parts of the ``permitted`` types."""
     level = [value]
     while level:
         if not permitted.issuperset(map(type, level)):
-            level = [part for part in level if not isinstance(part, Address)]
-            if not permitted.issuperset(map(type, level)):
-                return False
+            for part in [part for part in level if type(part) not in permitted]:
+                if not ((type(part) is datetime and part.tzinfo is UTC and not part.fold) or isinstance(part, Address)):
+                    return False
+            level = [part for part in level if type(part) in permitted]
         level = gc.get_referents(*level)  # In one call: the items, the values, and the keys unless all are strings.
     return True
 
@@ -67,6 +75,8 @@ class _Builder:
 
     def build(self, hint: Any, siblings: Collection[Any] = ()) -> Test | None:
         """``siblings`` has the classes of the union to which ``hint`` belongs."""
+        if hint == Exact:
+            return _is_packed
         hint = strip_metadata(hint)
         cls = find_class(hint)
         if cls in _CLOSED_TYPES:
@@ -175,6 +185,11 @@ def _combine_item_tests(cls: Any, tests: list[Test | None], *, is_fixed: bool) -
     if is_fixed:
         return lambda value: type(value) is tuple and all(map(call, item_tests, value, strict=False))
     return lambda value: type(value) in (list, tuple, set, frozenset) and all(map(first, value))
+
+
+def _is_packed(value: Any) -> bool:
+    """``typed`` has replaced an ``Exact`` value with its encoding, unless the value is plain data."""
+    return type(value) is msgspec.Raw or is_plain(value)
 
 
 def _trust(value: Any) -> bool:

@@ -7,7 +7,8 @@ from typing import Any
 
 from actors.encoding.declared import DeclaredClasses, format_class_name, iter_subclasses
 from actors.encoding.difference import are_equal, find_type_change
-from actors.encoding.exact import ExactReader, ExactWriter, Inexact, UnknownZone
+from actors.encoding.exact import Inexact, UnknownZone
+from actors.encoding.standalone import StandardReader, StandardWriter
 from actors.encoding.typed import Formats
 from actors.errors import Refused, Unpackable
 from actors.log import warn_once
@@ -26,7 +27,7 @@ def encode_refusal(formats: Formats, refusal: Refused) -> tuple[bytes, bytes]:
         with suppress(OverflowError, ValueError):
             return formats.encode((code, message, detail)), b""
     attributes, causes = _write_attributes(formats, refusal)
-    if (substitute := _report_missing_attributes(cls, causes)) is not None:
+    if (substitute := _report_missing_attributes(cls, code, causes)) is not None:
         return encode_refusal(formats, substitute)
     known = _map_known_classes()
     names = [name for base in cls.__mro__ if known.get(name := format_class_name(base)) is base]
@@ -45,14 +46,14 @@ def decode_refusal(formats: Formats, plain: bytes, supplement: bytes) -> Refused
     names, attributes, inexact = formats.decode_untyped(supplement)
     known = _map_known_classes()
     cls = next((known[name] for name in names if name in known), Refused)
-    reader, values, causes = ExactReader(_find_declared_classes(cls)), dict(inexact), {}
+    reader, values, causes = StandardReader(_find_declared_classes(cls)), dict(inexact), {}
     for name, data in dict(attributes).items():
         try:
             values[name] = reader.read(data)
         except (Inexact, UnknownZone) as error:
             if name != "args" and format_class_name(cls) == names[0]:
                 causes[name] = str(error).partition("\n")[0]
-    if (substitute := _report_missing_attributes(cls, causes)) is not None:
+    if (substitute := _report_missing_attributes(cls, fallback.code, causes)) is not None:
         return substitute
     if format_class_name(cls) != names[0]:
         values.pop("args", None)
@@ -66,12 +67,13 @@ def decode_refusal(formats: Formats, plain: bytes, supplement: bytes) -> Refused
     return refusal
 
 
-def _report_missing_attributes(cls: type, causes: dict[str, str]) -> Refused | None:
+def _report_missing_attributes(cls: type, code: str, causes: dict[str, str]) -> Refused | None:
     """Reading a missing attribute raises. If it would give a default instead, returns the error to raise at once."""
     for name, cause in causes.items():
         if name in _PLAIN_NAMES or (hasattr(cls, name) and not ismemberdescriptor(getattr(cls, name))):
             remedy = "annotate the attribute in a subclass of Refused, or convert it to plain data"
-            return Refused("unpackable", str(Unpackable(cls.__qualname__, name, f"{cause}: {remedy}")))
+            error = Unpackable(cls.__qualname__, name, f"{cause}: {remedy}")
+            return Refused("unpackable", f"{error} (the refusal has the code {code!r})")
         field = f"{cls.__qualname__}.{name}"
         warn_once("a refusal arrives without an attribute", field, field=field, cause=cause)
     return None
@@ -84,7 +86,7 @@ def _write_attributes(formats: Formats, refusal: Refused) -> tuple[dict[str, Any
     names = [*vars(refusal), *(name for name in slots if not name.startswith("__") and hasattr(refusal, name)), "args"]
     attributes, causes = {}, {}
     for name in names:
-        writer, value = ExactWriter(_find_declared_classes(cls)), getattr(refusal, name)
+        writer, value = StandardWriter(_find_declared_classes(cls)), getattr(refusal, name)
         try:
             exact = writer.write(value)
             formats.encode(exact)
@@ -101,7 +103,7 @@ def _write_attributes(formats: Formats, refusal: Refused) -> tuple[dict[str, Any
 
 def _is_restored(cls: type, exact: Any, value: Any) -> bool:
     with suppress(Inexact):
-        copy = ExactReader(_find_declared_classes(cls)).read(exact)
+        copy = StandardReader(_find_declared_classes(cls)).read(exact)
         return are_equal(value, copy) and find_type_change([value], [copy]) is None
     return False
 

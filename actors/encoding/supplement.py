@@ -21,7 +21,7 @@ KEY = "//exact"
 CLASS_KEY = "//class"
 """The key under which a member of a union names its class."""
 STANDALONE = b"\xc0"
-"""Begins the supplement of an ``Exact`` value. The exact form follows."""
+"""Begins the supplement of an ``Exact`` value. Its shape follows (``standalone``)."""
 
 _EXT_32 = b"\xc9"
 _FIXED_MAP, _MAP_16 = 0x80, 0xDE

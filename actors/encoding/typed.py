@@ -31,6 +31,7 @@ from actors.encoding.declared import DeclaredClasses, needs_stand_ins, read_fiel
 from actors.encoding.difference import Comparison, are_equal, find_type_change
 from actors.encoding.doubts import JSON_TYPES, Test, build_test, holders, is_plain
 from actors.encoding.exact import ExactReader, ExactWriter, Inexact, ModelData, UnknownZone
+from actors.encoding.standalone import AmbiguousKeys, ShapeWriter, apply_shape, describe_without_plain_form
 from actors.errors import Unpackable
 from actors.log import warn_once
 
@@ -39,9 +40,6 @@ if TYPE_CHECKING:
 
 Position = tuple[int, ...]
 """The indexes that lead to a part of the plain form. The keys and values of a map are numbered alternately."""
-
-
-_STANDARD_CLASSES = DeclaredClasses(Any)
 
 
 class Formats(NamedTuple):
@@ -173,16 +171,23 @@ class TypedCodec:
         if hint != Exact:
             return tuple(self._pack(Exact, item, field) for item in value)
         plain = b""  # Earlier releases refuse a value without a plain form.
-        with suppress(TypeError, OverflowError):
+        with suppress(TypeError, OverflowError, BufferError):
             plain = self._formats.encode(value)
         if plain and is_plain(value, JSON_TYPES):
             return value
         try:
-            form = self._formats.encode(ExactWriter(_STANDARD_CLASSES).write(value))
+            plain, shape = self._describe(value, plain)
         except Inexact as error:
             remedy = "use the standard value types, or pass the class to register_type"
             raise Unpackable(self.subject, field, f"{error}: {remedy}") from None
-        return msgspec.Raw(placement.wrap(plain, placement.STANDALONE + form))
+        return msgspec.Raw(placement.wrap(plain, placement.STANDALONE + self._formats.encode(shape)))
+
+    def _describe(self, value: Any, plain: bytes) -> tuple[bytes, Any]:
+        """The plain form if it is of use, and the shape. Raises ``Inexact``."""
+        if plain:
+            with suppress(AmbiguousKeys):
+                return plain, ShapeWriter(self._formats.encode, self._formats.decode_untyped).describe([value])
+        return b"", describe_without_plain_form([value])
 
     def _has_only_plain_times(self, value: Any) -> bool:
         """A shortcut for the usual case: a time is the value or a field of the message, and is in UTC or naive."""
@@ -323,9 +328,9 @@ def _warn_about_other_class(subject: str, cause: str) -> None:
     warn_once("a model is validated as the class in its annotation", subject, field=subject, cause=cause)
 
 
-def read_standalone(formats: Formats, supplement: bytes) -> Any:
+def read_standalone(formats: Formats, plain: bytes, supplement: bytes) -> Any:
     """Decode an ``Exact`` value. Raises ``ValueError``."""
-    return ExactReader(_STANDARD_CLASSES).read(formats.decode_untyped(supplement[1:]))
+    return apply_shape(formats.decode_untyped(supplement[1:]), [formats.decode_untyped(plain) if plain else None])[0]
 
 
 class _RenamedModels:

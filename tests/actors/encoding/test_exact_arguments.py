@@ -2,22 +2,30 @@
 
 import asyncio
 import copy
-from collections import Counter, deque
+import os
+import shutil
+import time
+from collections import Counter, OrderedDict, defaultdict, deque
 from datetime import date, datetime
 from decimal import Decimal
 from fractions import Fraction
 from pathlib import Path
+from urllib.parse import urlparse
 from uuid import UUID
 
 import pytest
 
 from actors import Actor, Ask, BlockingPool, Jobs, Keyed, StartFailed, System, Unpackable, child, submit
-from actors.blocking import run
+from actors.blocking import Run, Where, run
+from actors.codec import Codec
 from actors.testing import MemoryStore
 from tests.actors.encoding.samples import BERLIN, Box, Colour
 
 VALUES = [Decimal("1.50"), UUID(int=1), date(2027, 1, 1), datetime(2027, 1, 1, tzinfo=BERLIN), (1, [2]), {1}, 2**70]
 VALUES += [{"a": Counter("a")}, deque([1], 3), Path("a"), Fraction(1, 3), {"plain": [1]}, (b"large" * 20_000,)]
+VALUES += [Where.THREAD, urlparse("http://a/b"), time.gmtime(0), os.stat(__file__), shutil.disk_usage("/")]
+VALUES += [defaultdict(list, a=[(1,)]), {Decimal(1): 1, "1": 2}, {(1, UUID(int=2)): {frozenset([(3,)])}}]
+VALUES += [[(1, date(2027, 1, 1)), None, (), [Decimal(1), OrderedDict(a=bytearray(b"a"))]], ValueError("a")]
 
 
 class Show(Ask[str]):
@@ -83,3 +91,38 @@ async def test_arguments_keys_and_progress_cross_to_another_process_exactly():
         assert repr(await wait_for_progress(await system.spawn(Jobs, child(Slow, node="worker")))) == repr(VALUES)
         with pytest.raises(StartFailed, match=r"Place\.args .*Box"):
             await system.spawn(Reporter, Box(1), node="worker")
+
+
+def transfer(value):
+    """The copy of a pool's result, and the size of its encoding."""
+    codec = Codec(None)
+    body = codec.encode_reply(Run, value)
+    return codec.get_reply_decoder(Run)(body), len(body)
+
+
+def test_each_value_is_exact_alone_and_beside_the_others():
+    """SEMANTICS 1.18"""
+    moved = OrderedDict(a=(1,), b=Decimal(2))
+    moved.move_to_end("a")
+    with_plain_form = [value for value in VALUES if type(value) in (tuple, list, set, defaultdict, Decimal, Where)]
+    for value in (*VALUES, VALUES, with_plain_form[:-1], moved):
+        assert repr(transfer(value)[0]) == repr(value)
+    assert transfer(os.stat(__file__))[0].st_mtime_ns == os.stat(__file__).st_mtime_ns
+    with pytest.raises(Unpackable, match="factory of a defaultdict"):
+        transfer(defaultdict(lambda: 1))
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        ("image/png", bytes(100_000)),
+        {"price": Decimal(1), "image": bytearray(100_000)},
+        memoryview(bytes(100_000)),
+        [(number, "name", UUID(int=number)) for number in range(2000)],
+    ],
+    ids=lambda value: type(value).__name__,
+)
+def test_the_contents_of_a_value_are_sent_once(value):
+    copied, size = transfer(value)
+    assert (type(copied), copied) == (type(value), value)
+    assert size < 1.1 * len(Codec(None).encode_raw(value))

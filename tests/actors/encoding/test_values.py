@@ -9,7 +9,7 @@ from collections import Counter
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from functools import partial
-from typing import Any
+from typing import Annotated, Any
 from uuid import UUID
 
 import msgspec
@@ -328,3 +328,14 @@ async def test_a_refusal_of_an_unknown_class_arrives_as_its_nearest_known_base()
         with pytest.raises(OutOfStock, match="3 are missing") as raised:
             await job.result()
     assert (type(raised.value), raised.value.missing) == (OutOfStock, 3)
+
+
+async def test_the_errors_of_a_validator_can_be_the_detail_of_a_refusal():
+    """SEMANTICS 5.2"""
+    with pytest.raises(pydantic.ValidationError) as invalid:
+        pydantic.TypeAdapter(Annotated[str, pydantic.AfterValidator(int)]).validate_python("a")
+    ERRORS["invalid"] = Refused("invalid", "bad", invalid.value.errors())
+    async with System() as system:
+        with pytest.raises(Refused, match="invalid: bad") as raised:
+            await (await system.spawn(Mirror)).ask(Raise("invalid"))
+    assert repr(raised.value.detail) == repr(invalid.value.errors())
