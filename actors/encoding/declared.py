@@ -3,6 +3,7 @@
 import dataclasses
 import types
 import zlib
+from collections import abc
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import datetime, time
 from enum import Enum
@@ -34,6 +35,8 @@ class DeclaredClasses:
         classes = [hint for hint in iter_hints(annotation) if isinstance(hint, type)]
         self.needs_supplement = any(cls in (datetime, time) or is_pydantic_model(cls) for cls in classes)
         """Whether msgspec alone may lose a part of a value that fits the annotation."""
+        self.has_abstract_sets = abc.Set in classes
+        """Whether a ``frozenset`` may fit the annotation although it is decoded as a ``set``."""
         defaults = [field for cls in classes if dataclasses.is_dataclass(cls) for field in _list_defaults(cls)]
         self.has_class_defaults = bool(defaults)
         """Whether a decoded dataclass may read a default from its class."""

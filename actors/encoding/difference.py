@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime, time
 from itertools import chain, compress, repeat
 from numbers import Number
-from operator import attrgetter, eq
+from operator import attrgetter, eq, is_
 from typing import Any, NamedTuple
 
 from actors.encoding.custom_types import SCALAR_TYPES, Address, is_pydantic_model, is_record, list_record_fields
@@ -82,10 +82,13 @@ class Comparison:
             return False
 
 
-def find_type_change(values: list[Any], copies: list[Any], path: str = "") -> Difference | None:
+def find_type_change(
+    values: list[Any], copies: list[Any], path: str = "", *, thaws_sets: bool = False
+) -> Difference | None:
     """Describe a part of ``values`` whose copy has another class or time zone, even if the two are equal.
 
     The parts in one place, such as one field of all items of a list, are compared together, without a loop in Python.
+    With ``thaws_sets``, a ``frozenset`` may become a ``set``.
     """
     classes, copied_classes = list(map(type, values)), list(map(type, copies))
     if len(values) != len(copies) or (classes == copied_classes and SCALAR_TYPES.issuperset(classes)):
@@ -99,14 +102,43 @@ def find_type_change(values: list[Any], copies: list[Any], path: str = "") -> Di
         if len(kinds) > 1:
             mask = list(map(eq, pairs, repeat((cls, copy_cls))))
             group, copied = list(compress(values, mask)), list(compress(copies, mask))
-        if cls is not copy_cls and not _is_interchangeable(cls, copy_cls):
+        is_thawed = thaws_sets and (cls, copy_cls) == (frozenset, set)
+        if cls is not copy_cls and not is_thawed and not _is_interchangeable(cls, copy_cls):
             return Difference(path, _describe_type_change(group[0], copied[0]))
         if cls in (datetime, time) and (cause := _describe_zone_change(group, copied)):
             return Difference(path, cause)
         for step, members, copied_members in _iter_columns(cls, group, copied):
-            if change := find_type_change(members, copied_members, path + step):
+            if change := find_type_change(members, copied_members, path + step, thaws_sets=thaws_sets):
                 return change
     return None
+
+
+def list_placed_classes(value: Any) -> set[tuple[Any, ...]]:
+    """The class and the place of each part of ``value`` that is no scalar. The zone of a time counts as a part."""
+    found: set[tuple[Any, ...]] = set()
+    columns: list[tuple[tuple[Any, ...], list[Any]]] = [((), [value])]
+    models: set[int] = set()  # A private or excluded attribute may refer to the model's parent.
+    while columns:
+        place, values = columns.pop()
+        classes = set(map(type, values))
+        for cls in classes - SCALAR_TYPES:
+            found.add(inner := (*place, cls))
+            group = values if len(classes) == 1 else list(compress(values, map(is_, map(type, values), repeat(cls))))
+            if is_pydantic_model(cls):
+                group = [model for model in group if id(model) not in models]
+                models.update(map(id, group))
+            columns += [((*inner, step), members) for step, members in _list_members(cls, group)]
+    return found
+
+
+def _list_members(cls: type, values: list[Any]) -> list[tuple[str, list[Any]]]:
+    join = chain.from_iterable
+    if issubclass(cls, dict):
+        return [("keys", list(join(values))), ("values", list(join(map(dict.values, values))))]
+    if issubclass(cls, list | tuple | deque | set | frozenset):
+        return [("items", list(join(values)))]
+    names = ["tzinfo"] if cls in (datetime, time) else _list_field_names(cls) or ()
+    return [(name, list(map(getattr, values, repeat(name), repeat(None)))) for name in names]
 
 
 def _iter_columns(cls: type, values: list[Any], copies: list[Any]) -> Iterator[tuple[str, list[Any], list[Any]]]:
@@ -123,7 +155,7 @@ def _iter_columns(cls: type, values: list[Any], copies: list[Any]) -> Iterator[t
         yield "[]", list(join(values)), list(join(copies))
     elif issubclass(cls, set | frozenset):
         items, copied = list(join(values)), list(join(copies))
-        yield "[]", items, copied if items == copied else list(join(map(_order_like, values, copies, strict=True)))
+        yield "[]", items, copied if items == copied else list(join(map(order_like, values, copies, strict=True)))
     else:
         for name in _list_field_names(cls) or ():
             members = list(map(getattr, values, repeat(name), repeat(None)))
@@ -134,9 +166,9 @@ def _order_entries_like(mapping: Any, copy: Any) -> Any:
     return {key: copy[key] for key in mapping} if mapping.keys() == copy.keys() else copy
 
 
-def _order_like(items: Any, copies: Any) -> Iterator[Any]:
+def order_like(items: Any, copies: Any) -> Iterator[Any]:
     """The items of the set ``copies``, each in the place of the equal one of ``items``."""
-    by_value, unmatched = dict(zip(copies, copies, strict=True)), list(copies - items)
+    by_value, unmatched = dict(zip(copies, copies, strict=True)), list(copies.difference(items))
     return (by_value[item] if item in by_value else unmatched.pop() if unmatched else item for item in items)
 
 

@@ -12,6 +12,7 @@ from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
+from functools import partial
 from operator import call
 from typing import Any, Literal, Protocol, TypeAliasType, Union, get_args
 from uuid import UUID
@@ -144,8 +145,8 @@ class _Builder:
         if not any(tests):
             return None
         slow = _combine_item_tests(cls, tests, is_fixed=cls is tuple and bool(arguments) and ... not in arguments)
-        is_untyped = all(test is None or test is is_plain for test in tests)
-        return (lambda value: is_plain(value) or slow(value)) if is_untyped else slow
+        is_untyped = all(test is None or test is is_plain or isinstance(test, partial) for test in tests)
+        return partial(_test_untyped_container, slow) if is_untyped else slow
 
     def _build_union(self, hint: Any) -> Test | None:
         members = list_union_members(hint)
@@ -185,6 +186,11 @@ def _combine_item_tests(cls: Any, tests: list[Test | None], *, is_fixed: bool) -
     if is_fixed:
         return lambda value: type(value) is tuple and all(map(call, item_tests, value, strict=False))
     return lambda value: type(value) in (list, tuple, set, frozenset) and all(map(first, value))
+
+
+def _test_untyped_container(test_items: Test, value: Any) -> bool:
+    """Plain data passes in one step, also if it is a container of such containers."""
+    return is_plain(value) or test_items(value)
 
 
 def _is_packed(value: Any) -> bool:

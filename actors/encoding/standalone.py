@@ -29,7 +29,6 @@ MAX_CLASSES = 256
 _URL_PARTS = [f"{kind}Result{suffix}" for kind in ("Parse", "Split", "Defrag") for suffix in ("", "Bytes")]
 _NAMES_BY_MODULE = {
     "actors.blocking": ["Where"],
-    "actors.durable.once": ["IdState"],
     "actors.jobs.job": ["JobState"],
     "actors.mailbox": ["Policy"],
     "actors.supervision": ["Restart", "Strategy"],

@@ -28,9 +28,10 @@ from actors.encoding.custom_types import (
     is_pydantic_model,
 )
 from actors.encoding.declared import DeclaredClasses, needs_stand_ins, read_field_types
-from actors.encoding.difference import Comparison, are_equal, find_type_change
+from actors.encoding.difference import Comparison
 from actors.encoding.doubts import JSON_TYPES, Test, build_test, holders, is_plain
 from actors.encoding.exact import ExactReader, ExactWriter, Inexact, ModelData, UnknownZone
+from actors.encoding.parts import PartJudge
 from actors.encoding.standalone import AmbiguousKeys, ShapeWriter, apply_shape, describe_without_plain_form
 from actors.errors import Unpackable
 from actors.log import warn_once
@@ -144,7 +145,7 @@ class TypedCodec:
         def encode_tested(value: Any) -> bytes:
             body = encode(value)
             if test is not None and not test(value):
-                self.check(value, body, b"")
+                self.check(value, body, b"", all_parts=False)
             return body
 
         def encode_whole(value: Any) -> bytes:
@@ -153,7 +154,7 @@ class TypedCodec:
             if supplement and join is None:
                 supplement, is_complete = b"", False
             if not is_complete or (test is not None and not test(packed)):
-                self.check(value, plain, supplement)
+                self.check(value, plain, supplement, all_parts=False)
             return join(plain, supplement) if supplement and join else plain
 
         return encode_whole if self.needs_supplement or has_exact else encode if test is None else encode_tested
@@ -178,7 +179,7 @@ class TypedCodec:
         try:
             plain, shape = self._describe(value, plain)
         except Inexact as error:
-            remedy = "use the standard value types, or pass the class to register_type"
+            remedy = "convert it, for example with msgspec.to_builtins, or pass the class to register_type"
             raise Unpackable(self.subject, field, f"{error}: {remedy}") from None
         return msgspec.Raw(placement.wrap(plain, placement.STANDALONE + self._formats.encode(shape)))
 
@@ -225,8 +226,8 @@ class TypedCodec:
                 corrections.append((position, zlib.crc32(self._formats.encode(data)), exact))
         return corrections
 
-    def check(self, value: Any, plain: bytes, supplement: bytes) -> None:
-        """Raise ``Unpackable`` unless ``value`` is decoded as an equal value of the same types."""
+    def check(self, value: Any, plain: bytes, supplement: bytes, *, all_parts: bool = True) -> None:
+        """Raise ``Unpackable`` unless all parts, or those in doubt, are decoded as equal values of the same types."""
         try:
             decoded = self.decode_parts(plain, supplement)
         except Exception as error:
@@ -234,11 +235,23 @@ class TypedCodec:
                 return
             cause = str(error).partition("\n")[0]  # Further lines of a pydantic error quote the value.
             raise Unpackable(self.subject, "", f"no receiver can decode it: {cause}") from error
-        change = find_type_change([value], [decoded])
-        if change is None and not are_equal(value, decoded):
-            change = Comparison(self._formats.encode, for_message=True).find_difference(value, decoded)
+        judge = PartJudge(Comparison(self._formats.encode, for_message=True), self._transfer_part)
+        if all_parts:
+            change = judge.find_any_change([value], [decoded], thaws_sets=self.declared.has_abstract_sets)
+        else:
+            change = judge.find_change(self._annotation, [value], [decoded])
         if change is not None:
             raise Unpackable(self.subject, change.path.removeprefix("."), change.cause)
+
+    def _transfer_part(self, hint: Any, values: list[Any]) -> list[Any] | None:
+        """What a receiver gets for ``values`` of the type ``hint``; None if they are in doubt."""
+        typed = TypedCodec(self._formats, list[hint], self.subject)
+        test = typed._facts.get_test(is_message=False)
+        with suppress(Exception):
+            if test is None or test(values):
+                plain, supplement, is_complete = typed.encode_parts(values)
+                return list(typed.decode_parts(plain, supplement)) if is_complete else None
+        return None
 
     # Decoding
 

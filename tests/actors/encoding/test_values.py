@@ -9,6 +9,7 @@ from collections import Counter
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from functools import partial
+from http import HTTPStatus
 from typing import Annotated, Any
 from uuid import UUID
 
@@ -339,3 +340,33 @@ async def test_the_errors_of_a_validator_can_be_the_detail_of_a_refusal():
         with pytest.raises(Refused, match="invalid: bad") as raised:
             await (await system.spawn(Mirror)).ask(Raise("invalid"))
     assert repr(raised.value.detail) == repr(invalid.value.errors())
+
+
+@dataclasses.dataclass
+class Line:
+    size: str
+    extra: Any = None
+
+    def __post_init__(self):
+        assert self.size
+
+
+class Mixed(Ask[None]):
+    value: None = None
+    lines: dict[str, list[Line | None]] | None = None
+    data: Any = None
+    size: str = ""
+    status: int = 0
+    sides: tuple[int, ...] = ()
+    ids: frozenset[int] = frozenset()
+
+
+@pytest.mark.parametrize("doubtful", [{"lines": {"a": [Line(Size.SMALL), None]}}, {"data": [NINE.astimezone(UTC)]}])
+async def test_a_part_in_doubt_does_not_make_typed_parts_stricter(doubtful):
+    """SEMANTICS 1.14"""
+    typed = {"size": Size.SMALL, "status": HTTPStatus.OK, "sides": [1, 2], "ids": {1}}
+    async with System() as system:
+        mirror = await system.spawn(Mirror)
+        await mirror.ask(Mixed(**doubtful, **typed))
+        with pytest.raises(Unpackable, match=r"Mixed\.lines\[\]\[\]\.extra .*Decimal"):
+            await mirror.ask(Mixed(lines={"a": [Line(Size.SMALL, Decimal(1))]}, **typed))
