@@ -9,8 +9,10 @@ import msgspec
 from actors.codec import Codec
 from actors.durable.large.mapping import LargeDict
 from actors.durable.migrations.plain_data import list_extra_paths, merge_unknown_data
-from actors.durable.read_back import check_read_back
+from actors.durable.read_back import check_read_back, check_types
 from actors.durable.snapshot import EncodedFields
+from actors.encoding.custom_types import SCALAR_TYPES
+from actors.encoding.difference import list_placed_classes
 from actors.encoding.records import add_omitted_defaults, store_class_defaults
 from actors.encoding.supplement import unwrap, wrap
 from actors.encoding.typed import TypedCodec, update_checksums
@@ -28,6 +30,8 @@ class FieldCodec:
         self._stored: EncodedFields = {}  # the stored form of each field, also of those that the class does not know
         self._checked: EncodedFields = {}  # the encoding of the value that each stored form is known to decode to
         self._hidden: dict[str, tuple[bytes, bytes]] = {}  # the written and the known form, at the start
+        self._examined: dict[str, Any] = {}  # the object that each field held when it was loaded or last checked
+        self._safe_classes: dict[str, set[Any]] = {}  # by field, the placed classes that have passed a check
         for name, typed in self.types.items():
             try:
                 typed.get_plain_decoder()
@@ -95,8 +99,35 @@ class FieldCodec:
         for name, body in fields.items():
             if body != self._checked.get(name):
                 self._stored[name] = self.prepare_value(name, self._read(name), body, self.get_versions(name))
-                self._checked[name] = body
+                self._checked[name], self._examined[name] = body, getattr(self._actor, name)
         return self._stored
+
+    def select_unchanged(self, fields: EncodedFields) -> EncodedFields:
+        """Those of ``fields`` that ``prepare`` takes as they are."""
+        return {name: body for name, body in fields.items() if body == self._checked.get(name)}
+
+    def trust_values(self) -> None:
+        """Exempt the current objects from ``check_classes`` of assigned fields, so that a loaded state can be read."""
+        self._examined = {name: getattr(self._actor, name) for name in self.types}
+
+    def check_classes(self, fields: EncodedFields, *, only_assigned: bool) -> None:
+        """Raise ``Unpackable`` if one of ``fields`` has a part that would be read back with another type.
+
+        This is for fields that ``prepare`` will not check, such as one with a ``Counter`` in place of an equal dict.
+        A field is decoded only if it has a class in a new place.
+        """
+        for name, body in fields.items():
+            value = getattr(self._actor, name)
+            if type(value) in SCALAR_TYPES or (only_assigned and value is self._examined.get(name)):
+                continue
+            classes, safe = list_placed_classes(value), self._safe_classes.setdefault(name, set())
+            if not classes <= safe:
+                try:
+                    check_types(self.types[name], value, *unwrap(body))
+                except ValueError as error:
+                    raise Unpackable(type(self._actor).__qualname__, name, str(error)) from error
+                safe |= classes
+            self._examined[name] = value
 
     def get_versions(self, name: str) -> tuple[bytes, bytes]:
         """The stored form of a field as of the last ``prepare``, and the part of it that the class knows."""

@@ -3,7 +3,7 @@
 from typing import Any
 
 from actors.codec import Codec
-from actors.encoding.difference import Comparison, are_equal, find_type_change
+from actors.encoding.difference import Comparison, Difference, are_equal, find_type_change
 from actors.encoding.typed import TypedCodec
 
 
@@ -16,5 +16,19 @@ def check_read_back(codec: Codec, typed: TypedCodec, value: Any, plain: bytes, s
     change = None
     if not are_equal(value, decoded):
         change = Comparison(codec.encode_raw, for_message=False).find_difference(value, decoded)
-    if change := change or find_type_change([value], [decoded]):
-        raise ValueError(f"{change.cause} (at {change.path})" if change.path else change.cause)
+    if change := change or find_type_change([value], [decoded], thaws_sets=typed.declared.has_abstract_sets):
+        raise _describe(change)
+
+
+def check_types(typed: TypedCodec, value: Any, plain: bytes, supplement: bytes) -> None:
+    """Raise ``ValueError`` if decoding gives a part of ``value`` another type or zone."""
+    try:
+        decoded = typed.decode_parts(plain, supplement)
+    except Exception:  # The store may have a value that no longer passes validation, or events that produce it.
+        return
+    if change := find_type_change([value], [decoded], thaws_sets=typed.declared.has_abstract_sets):
+        raise _describe(change)
+
+
+def _describe(change: Difference) -> ValueError:
+    return ValueError(f"{change.cause} (at {change.path})" if change.path else change.cause)

@@ -112,6 +112,7 @@ class ActorState:
         self._event_count, self._event_bytes = len(stored.events), sum(map(len, stored.events))
         self._snapshot_bytes = len(stored.state or b"")
         self._expected_fields = self._field_codec.encode()
+        self._field_codec.trust_values()
         if any(reminders.values()):
             self.require_reminders().restore({name: record for name, record in reminders.items() if record})
 
@@ -176,6 +177,10 @@ class ActorState:
         """The change since the last call, if any. Raises ``Unpackable`` if the fields would not be read back."""
         fields, reminders = self._field_codec.encode(), self.reminders
         fields_changed = self._needs_snapshot or fields != self._expected_fields
+        if not fields_changed:
+            self._field_codec.check_classes(fields, only_assigned=not self._events)
+        else:
+            self._field_codec.check_classes(self._field_codec.select_unchanged(fields), only_assigned=True)
         if not fields_changed and not self._events and not (reminders and reminders.unsaved):
             snapshot = self._loaded.before_reply
             return None if snapshot is None else self._collect_start_change(snapshot)

@@ -53,6 +53,8 @@ class LargeState(ActorState):
 
     def collect_change(self) -> Change | None:
         is_replaced, fields = self._is_replaced(), self._list_changed_fields()
+        unchanged = {name: self._expected_fields[name] for name in self._other_names if name not in fields}
+        self._field_codec.check_classes(unchanged, only_assigned=True)
         self._has_failed = True
         change = self._collect_entries(fields, is_replaced=is_replaced)
         self._has_failed = False

@@ -1,0 +1,69 @@
+"""A value that is equal to its copy, but has another type, is refused although no save would encode it anew."""
+
+from collections import Counter, abc
+from dataclasses import dataclass
+from http import HTTPMethod
+
+import pytest
+
+from actors import Actor, Ask, Down, Durable, LargeDict, System
+from actors.testing import MemoryStore
+
+
+class Do(Ask[str]):
+    action: str = "read"
+
+
+@dataclass
+class Called:
+    is_enum: bool
+
+
+class Log(Actor):
+    counts: Durable[dict[str, int]]
+    groups: Durable[list[dict[str, int]]]
+    methods: Durable[list[str]]
+    ids: Durable[abc.Set[int]] = frozenset([1])
+
+    def __init__(self):
+        self.groups = [{}]
+
+    async def receive(self, message: Do) -> str:
+        match message.action:
+            case "assign":
+                self.counts = Counter()
+            case "assign nested":
+                self.groups = [Counter()]
+                self.methods.append("GET")
+            case "record" | "record enum":
+                self.context.record(Called(message.action == "record enum"))
+        return repr((self.counts, self.groups, self.methods, sorted(self.ids)))
+
+
+class EventLog(Log):
+    def apply(self, event: Called) -> None:
+        self.methods.append(HTTPMethod.GET if event.is_enum else "GET")
+
+
+class LargeLog(Log):
+    entries: Durable[LargeDict[str, int]]
+
+
+@pytest.mark.parametrize(
+    ("cls", "actions", "text"),
+    [
+        *((cls, ["read", "assign"], "counts .* Counter") for cls in (Log, EventLog, LargeLog)),
+        (Log, ["read", "assign nested"], "groups .* Counter"),
+        (EventLog, ["record", "record enum"], "methods .* HTTPMethod would be read back as str"),
+    ],
+)
+async def test_another_type_is_refused_before_the_reply(cls, actions, text):
+    """SEMANTICS 22.11"""
+    store = MemoryStore()
+    async with System(store=store) as system:
+        log = await system.spawn(cls, name="log")
+        acknowledged = await log.ask(Do(actions[0]))
+        with pytest.raises(Down, match=text):
+            await log.ask(Do(actions[1]))
+    async with System(store=store) as system:
+        assert await (await system.spawn(cls, name="log")).ask(Do()) == acknowledged
