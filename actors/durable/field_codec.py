@@ -106,9 +106,9 @@ class FieldCodec:
         """Those of ``fields`` that ``prepare`` takes as they are."""
         return {name: body for name, body in fields.items() if body == self._checked.get(name)}
 
-    def trust_values(self) -> None:
+    def trust_values(self, names: Iterable[str]) -> None:
         """Exempt the current objects from ``check_classes`` of assigned fields, so that a loaded state can be read."""
-        self._examined = {name: getattr(self._actor, name) for name in self.types}
+        self._examined = {name: getattr(self._actor, name) for name in names}
 
     def check_classes(self, fields: EncodedFields, *, only_assigned: bool) -> None:
         """Raise ``Unpackable`` if one of ``fields`` has a part that would be read back with another type.

@@ -112,7 +112,8 @@ class ActorState:
         self._event_count, self._event_bytes = len(stored.events), sum(map(len, stored.events))
         self._snapshot_bytes = len(stored.state or b"")
         self._expected_fields = self._field_codec.encode()
-        self._field_codec.trust_values()
+        # A further reference to the dict of a ``LargeDict`` would count as one of the application.
+        self._field_codec.trust_values(self._fields.types.keys() - self._fields.large)
         if any(reminders.values()):
             self.require_reminders().restore({name: record for name, record in reminders.items() if record})
 

@@ -67,3 +67,17 @@ async def test_another_type_is_refused_before_the_reply(cls, actions, text):
             await log.ask(Do(actions[1]))
     async with System(store=store) as system:
         assert await (await system.spawn(cls, name="log")).ask(Do()) == acknowledged
+
+
+async def test_a_state_whose_stored_events_produce_another_type_can_be_read():
+    """SEMANTICS 22.11"""
+
+    class Changed(Log):
+        def apply(self, event: Called) -> None:
+            self.methods.append(HTTPMethod.GET)
+
+    store = MemoryStore()
+    async with System(store=store) as system:
+        await (await system.spawn(EventLog, name="log")).ask(Do("record"))
+    async with System(store=store) as system:
+        assert "HTTPMethod.GET" in await (await system.spawn(Changed, name="log")).ask(Do())

@@ -23,7 +23,13 @@ from tests.actors.encoding.samples import BERLIN, Box, Colour
 
 VALUES = [Decimal("1.50"), UUID(int=1), date(2027, 1, 1), datetime(2027, 1, 1, tzinfo=BERLIN), (1, [2]), {1}, 2**70]
 VALUES += [{"a": Counter("a")}, deque([1], 3), Path("a"), Fraction(1, 3), {"plain": [1]}, (b"large" * 20_000,)]
-VALUES += [Where.THREAD, urlparse("http://a/b"), time.gmtime(0), os.stat(__file__), shutil.disk_usage("/")]
+VALUES += [
+    Where.THREAD,
+    urlparse("http://a/b"),
+    time.gmtime(0),
+    os.terminal_size((2, 1)),
+    type(shutil.disk_usage("/"))(3, 2, 1),
+]
 VALUES += [defaultdict(list, a=[(1,)]), {Decimal(1): 1, "1": 2}, {(1, UUID(int=2)): {frozenset([(3,)])}}]
 VALUES += [[(1, date(2027, 1, 1)), None, (), [Decimal(1), OrderedDict(a=bytearray(b"a"))]], ValueError("a")]
 
