@@ -7,10 +7,10 @@ does in a field ``str``. Like ``find_type_change``, the comparison takes all par
 from collections import abc
 from collections.abc import Callable, Iterator
 from itertools import chain
-from typing import Any, get_args
+from typing import Any, TypeAliasType, get_args
 
 from actors.encoding.annotations import find_class, list_union_members, strip_metadata
-from actors.encoding.custom_types import is_record
+from actors.encoding.custom_types import SCALAR_TYPES, is_record
 from actors.encoding.declared import is_typed_dict, read_field_types
 from actors.encoding.difference import Comparison, Difference, are_equal, find_type_change, order_like
 
@@ -62,6 +62,7 @@ class _Indivisible(Exception):
 
 def _iter_columns(hint: Any, values: list[Any], copies: list[Any]) -> Iterator[Column]:
     members, cls, arguments = list_union_members(hint), find_class(hint), get_args(strip_metadata(hint))
+    _require(not _is_untyped(hint))
     if len(members) > 1:
         yield from _split_union(members, values, copies)
     elif is_typed_dict(cls):
@@ -80,9 +81,23 @@ def _iter_columns(hint: Any, values: list[Any], copies: list[Any]) -> Iterator[C
         yield from _split_containers(cls, arguments, values, copies)
 
 
+def _is_untyped(hint: Any) -> bool:
+    """Whether ``hint`` is ``Any``, or a union of scalars and untyped containers, to which a JSON alias resolves."""
+    members = [member for member in list_union_members(hint) if member is not type(None)]
+    if any(find_class(member) in (Any, object) for member in members):
+        return True
+    containers = [member for member in members if find_class(member) not in SCALAR_TYPES]
+    return len(members) > 1 and bool(containers) and all(map(_has_untyped_items, containers))
+
+
+def _has_untyped_items(hint: Any) -> bool:
+    item = (get_args(strip_metadata(hint)) or [Any])[-1]
+    is_recursive = any(isinstance(strip_metadata(part), TypeAliasType) for part in (item, *get_args(item)))
+    return find_class(hint) in (list, dict, abc.Sequence, abc.Mapping) and not is_recursive and _is_untyped(item)
+
+
 def _split_union(members: list[Any], values: list[Any], copies: list[Any]) -> Iterator[Column]:
     classes = [dict if is_typed_dict(cls) else cls for cls in map(find_class, members)]
-    _require(Any not in classes and object not in classes)
     groups: dict[type, list[tuple[Any, Any]]] = {}
     for value, copy in zip(values, copies, strict=True):
         if value is not None or copy is not None:
@@ -101,7 +116,7 @@ def _split_containers(cls: Any, arguments: tuple[Any, ...], values: list[Any], c
     kinds = (dict,) if is_mapping else _SEQUENCES
     _require(all(isinstance(item, kinds) for item in (*values, *copies)))
     _require(list(map(len, values)) == list(map(len, copies)))
-    if find_class(arguments[-1 if is_mapping else 0]) in (Any, object):  # The container belongs to an untyped part.
+    if _is_untyped(arguments[-1 if is_mapping else 0]):  # The container belongs to an untyped part.
         _require(all(type(value) in kinds for value in values))
     if is_mapping:
         yield "[]", arguments[0], list(join(values)), list(join(copies))

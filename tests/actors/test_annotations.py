@@ -257,7 +257,7 @@ class Chat(Actor):
 
 @pytest.mark.parametrize("name", ["Decorated", "Inheriting"])
 async def test_a_decorated_or_generic_receive_gets_messages_outside_its_annotation(run_cell, name):
-    """SEMANTICS 1.17"""
+    """SEMANTICS 1.9"""
     cells = run_cell("""
 import functools
 

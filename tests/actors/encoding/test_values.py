@@ -85,6 +85,8 @@ CHANGED += [Shape("a"), Order(), Counter("a"), bytearray(b"a"), timedelta(1), {S
         *((dict[str, Any], {"a": [1, value]}, {}) for value in CHANGED),
         *((hint, [Decimal(1)], {}) for hint in (Any, object, list, pydantic.JsonValue, list[object] | None)),
         (Box, Box(Decimal(1)), {}),
+        (list[pydantic.JsonValue], [Size.SMALL], {}),
+        (pydantic.JsonValue, Counter("a"), {}),
         (Locked, Locked(), {}),
         (Doubled, Doubled(1), {}),
         (datetime, NINE, {"forbid_unknown_fields": True}),
