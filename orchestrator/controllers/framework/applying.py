@@ -95,7 +95,7 @@ class Applier:
                 precondition = {field: live["metadata"][field]} if action.owned else {}
                 return await self._send_manifest(kind, manifest, precondition)
             except StatusError as error:
-                if error.code != 409 or conflicts == MAX_CONFLICTS:
+                if error.code != 409 or conflicts == MAX_CONFLICTS or "resourceVersion" in metadata:
                     raise
             conflicts += 1
             live = await self._fetch_object(kind, metadata)

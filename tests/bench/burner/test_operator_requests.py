@@ -53,7 +53,7 @@ def run_operator(tmp_path, monkeypatch):
 @pytest.mark.parametrize("place", ["none", "http-server=worker"])
 def test_the_planted_requests_of_a_controller_are_counted(run_operator, place):
     counts = run_operator("--controller=with_controller:Greetings", f"--place={place}")
-    assert counts["apply ConfigMap"] == (3 * OBJECTS, OBJECTS, OBJECTS)
+    assert counts["apply ConfigMap"] == (2 * OBJECTS, OBJECTS, 0), "the apply that changes nothing is not sent"
     assert "create Greeting" not in counts
 
 
