@@ -61,7 +61,7 @@ def test_the_planted_requests_of_a_controller_are_counted(run_operator, place):
 def test_the_planted_requests_of_kopf_are_counted(run_operator):
     counts = run_operator(f"--operator={sys.executable} -m kopf run -A --standalone with_kopf.py")
     assert counts["create ConfigMap"] == (OBJECTS, 0, 0)
-    assert counts["update ConfigMap"] == (2 * OBJECTS, OBJECTS, OBJECTS)
+    assert counts["update ConfigMap"] == (3 * OBJECTS, OBJECTS, OBJECTS), "a dry run is no write without a change"
     assert counts["patch Greeting/status"] == (OBJECTS, 0, 0)
 
 

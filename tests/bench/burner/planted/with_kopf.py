@@ -7,7 +7,7 @@ from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.kubeconfig import load_kubeconfig
-from orchestrator.client.protocol import Request, Verb
+from orchestrator.client.protocol import Options, Request, Verb
 
 
 @kopf.on.create("greetings.example.com")
@@ -18,5 +18,7 @@ async def greet(name, namespace, patch, **_):
     await transport.request(Request(Verb.CREATE, CONFIGMAPS.target(namespace), encode_part(body)))
     for update in (body, stale):
         await transport.request(Request(Verb.UPDATE, CONFIGMAPS.target(namespace, name), encode_part(update)))
+    target = CONFIGMAPS.target(namespace, name)
+    await transport.request(Request(Verb.UPDATE, target, encode_part(body), options=Options(dry_run=True)))
     await transport.close()
     patch.status["conditions"] = [{"type": "Ready", "status": "True"}]
