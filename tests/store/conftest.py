@@ -39,7 +39,7 @@ async def bridge_url(gateway_url):
     params=[
         "bridge",
         pytest.param("etcd", marks=pytest.mark.e2e),
-        pytest.param("proxy", marks=[pytest.mark.e2e, pytest.mark.nightly]),
+        pytest.param("proxy", marks=pytest.mark.e2e),
     ]
 )
 def url(request, bridge_url):
