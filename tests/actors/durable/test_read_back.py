@@ -5,13 +5,13 @@ from __future__ import annotations
 import asyncio
 import copy
 import enum
+import fractions
 import operator
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from decimal import Decimal
-from fractions import Fraction
 from pathlib import PurePosixPath
 from typing import Any
 from zoneinfo import ZoneInfo
@@ -70,6 +70,10 @@ class Employee(Person):
     salary: int = 0
 
 
+class Fraction(fractions.Fraction):
+    """Registering the standard class would affect the other tests of this process."""
+
+
 register_type(Fraction, str, Fraction)
 
 
@@ -111,7 +115,7 @@ LEAVES = [
     (Decimal, st.decimals(allow_nan=False)),
     (datetime, st.datetimes(timezones=st.sampled_from([None, UTC]))),
     (Colour, st.sampled_from([Colour.RED, "red"])),
-    (Fraction, st.fractions()),
+    (Fraction, st.fractions().map(Fraction)),
     (Point, st.builds(Point, st.floats(allow_nan=False))),
     (Base, st.builds(Base, INTEGERS) | st.builds(Derived, INTEGERS)),
     (Person, st.builds(Person, name=st.text(max_size=5)) | st.builds(Employee, name=st.just("ann"))),
@@ -237,7 +241,7 @@ class Mirror(Actor):
 
     async def receive(self, message: Echo) -> tuple[Login, Fraction]:
         self.logins.append(message.login)
-        return self.logins[0], message.share * len(self.logins)
+        return self.logins[0], Fraction(message.share * len(self.logins))
 
 
 async def test_models_and_registered_types_work_in_messages_replies_and_state() -> None:
