@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from orchestrator.api.access_reviews import validate_access_review
+from orchestrator.api.codec.zeros import fill_object_zero_values
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
@@ -70,6 +71,7 @@ class ReviewHandler:
         if call.resource.kind == "SelfSubjectReview":
             del result["spec"]
             result["metadata"]["creationTimestamp"] = rfc3339(call.now)
+        fill_object_zero_values(result)
         return body_response(result, 201, call.warnings)
 
     async def _review_access(self, identity: Identity, spec: Object) -> Object:
