@@ -31,6 +31,8 @@ Two groups of modules import each other, partly for types only. ``tests/actors/t
 from importlib import import_module
 from typing import TYPE_CHECKING
 
+from actors._core.groups import GroupChanged, Groups
+from actors._core.stream import Stream, StreamStatistics
 from actors.actor import Actor
 from actors.blocking import BlockingPool, Run
 from actors.clock import Clock, Handle, LoopClock
@@ -56,16 +58,14 @@ from actors.errors import (
     Unpackable,
 )
 from actors.exit import Exit
+from actors.jobs.pool import Pool, PoolSize, PoolStatistics, PoolStatus
 from actors.mailbox import Mailbox, Policy, drop_newest, drop_oldest, fail, keep_latest, wait
 from actors.message import Ask, Message, Shared, Streamed, Tell
-from actors.patterns.groups import GroupChanged, Groups
 from actors.patterns.machine import IllegalTransition, StateMachine, StateTimeout
 from actors.patterns.many import ask_many
-from actors.patterns.pool import Pool, PoolSize, PoolStatistics, PoolStatus
-from actors.patterns.stream import Stream, StreamStatistics
 from actors.patterns.topic import PossibleGap, Subscribe, Subscription, Subscriptions, Topic, Unsubscribe, Unsubscribed
 from actors.ref import Down, Ref
-from actors.remoting.errors import FrameTooLarge, PeerRefused, Unreachable
+from actors.remote_errors import FrameTooLarge, PeerRefused, Unreachable
 from actors.remoting.limits import Limits
 from actors.remoting.security import Secret, Tls
 from actors.router import ConsistentHash, RoundRobin, Router

@@ -16,7 +16,7 @@ from typing import Any
 import msgpack
 import msgspec
 
-from actors._core.call import read_call
+from actors.call import read_call
 from actors.encoding.annotations import read_fields
 from actors.encoding.custom_types import Address as Address
 from actors.encoding.custom_types import decode_custom_value, encode_custom_value

@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any, Unpack, cast, overload
 
 from actors._core import current, lifecycle
 from actors._core.abandon import Abandonable
-from actors._core.call import PLAIN, TickCall, decode_call, read_call
 from actors._core.cell import State
 from actors._core.links import link, unlink
 from actors._core.owned import ELSEWHERE, Later, call_when_asker_leaves, start_background
+from actors._core.stream import CAPACITY, CREDIT, Stream
+from actors.call import PLAIN, TickCall, decode_call, read_call
 from actors.clock import Clock
 from actors.codec import Frame, UrgentFrame
 from actors.errors import MailboxFull, StashFull
@@ -22,7 +23,6 @@ from actors.exit import LINKED, NORMAL, Exit
 from actors.log import Log
 from actors.mailbox import Overflow, wait
 from actors.message import Progress, Tell
-from actors.patterns.stream import CAPACITY, CREDIT, Stream
 from actors.ref import Ref
 from actors.statistics import Statistics
 from actors.supervision import ChildSpec, DynamicSupervisor, Keyed, Supervisor

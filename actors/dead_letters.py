@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable
 
 from actors._core.asks import DOWN, FULL, PendingAsks
-from actors._core.call import TickCall
+from actors.call import TickCall
 from actors.clock import Clock
 from actors.codec import Codec, Frame, Header, frame_size
 from actors.encoding.report import Report

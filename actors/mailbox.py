@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import msgspec
 
-from actors._core.call import TickCall, is_cancelled_tick, read_call
+from actors.call import TickCall, is_cancelled_tick, read_call
 from actors.codec import Frame
 from actors.message import Message
 

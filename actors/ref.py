@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from actors._core import current
 from actors._core.asks import CYCLE, FULL, REFUSED, TIMEOUT, TOO_LARGE
-from actors._core.call import PLAIN, encode_call
+from actors.call import PLAIN, encode_call
 from actors.codec import Address
 from actors.encoding.refusals import decode_refusal
 from actors.encoding.supplement import unwrap
 from actors.errors import UNHANDLED, ActorError, AskCycle, AskTimeout, MailboxFull, Refused
 from actors.exit import IDLE, MISSING, Exit
 from actors.message import AskOf, StreamedOf, TellOf
-from actors.remoting.errors import UNREADABLE, FrameTooLarge
+from actors.remote_errors import UNREADABLE, FrameTooLarge
 
 if TYPE_CHECKING:
     from uuid import UUID

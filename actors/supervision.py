@@ -20,11 +20,11 @@ from uuid import UUID
 
 import msgspec
 
+from actors._core.factories import import_name
 from actors.delays import compute_delay
 from actors.encoding.annotations import read_signature
 from actors.exit import Exit
 from actors.mailbox import Mailbox
-from actors.remoting.factories import import_name
 
 M = TypeVar("M", contravariant=True, default=Any)
 Args = TypeVarTuple("Args")

@@ -17,8 +17,8 @@ import anyio.to_thread
 from actors._core import current, lifecycle
 from actors._core.cell import Cell, ChildManager, State
 from actors._core.drain import drain
+from actors._core.groups import Groups
 from actors._core.heap import retain_free_heap
-from actors._core.instances import Root, create_instance
 from actors._core.interruptions import cancel_main_task, is_interruption
 from actors._core.keyed import KeyedRestartManager
 from actors._core.names import Names
@@ -32,14 +32,14 @@ from actors.clock import Clock
 from actors.codec import Frame
 from actors.errors import Escalated, NameTaken, StartFailed, StoreFailed, SystemClosed
 from actors.exit import CRASHED, KILLED, Exit
-from actors.patterns.groups import Groups
+from actors.instances import Root, create_instance
+from actors.processes.placement import Placed
+from actors.processes.process import NodeProcess
 from actors.ref import Ref
 from actors.remoting import chase
 from actors.remoting.dialer import BACKOFF, CONNECT_SECONDS, Dialer, connect
 from actors.remoting.limits import Limits
 from actors.remoting.network import Network, SocketNetwork
-from actors.remoting.placement import Placed
-from actors.remoting.process import NodeProcess
 from actors.remoting.ref import RemoteRef
 from actors.remoting.remoting import Remoting, check_node_name
 from actors.remoting.security import Security
@@ -215,8 +215,8 @@ class System(Runtime):
 
             store = self._store = SqliteStore(store)
         if hasattr(store, "session"):
-            from actors.durable.claims import Claims
             from actors.durable.stranded import looks_random
+            from actors.sharding.claims import Claims
 
             session = store.session(self.name)
             journal = Journal(session, self.loops)
@@ -270,7 +270,7 @@ class System(Runtime):
         """
         address = await self.remoting.listen(address, security, public)
         if self.claims is not None and self.remoting.connector is None:
-            from actors.remoting.keys.connector import Connector  # needed only with a shared store
+            from actors.sharding.connector import Connector  # needed only with a shared store
 
             self.remoting.connector = Connector(self.remoting, self.claims.addresses)
             with contextlib.suppress(StoreFailed):  # The next renewal of the lease announces the address again.
@@ -506,7 +506,7 @@ class System(Runtime):
 
     async def _choose_host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
         assert self.claims is not None, "only called with a shared store"
-        from actors.remoting.keys.key_proxy import choose_host  # needed only here
+        from actors.sharding.key_proxy import choose_host  # needed only here
 
         return await choose_host(self.remoting, self.claims, cell, spec)
 

@@ -8,13 +8,13 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from actors._core import current
-from actors._core.call import PLAIN, TickCall, encode_call
 from actors._core.cell import OwnedTimer, State
 from actors._core.slips import build_seconds_error
+from actors.call import PLAIN, TickCall, encode_call
 from actors.encoding.report import Report
 from actors.message import Tell
 from actors.ref import Ref
-from actors.remoting.errors import FrameTooLarge
+from actors.remote_errors import FrameTooLarge
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell

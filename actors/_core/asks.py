@@ -10,9 +10,9 @@ from collections.abc import Callable
 from itertools import takewhile
 from typing import Any
 
-from actors._core.call import encode_call
 from actors._core.slips import build_seconds_error
 from actors._core.task_asks import TaskAsk
+from actors.call import encode_call
 from actors.clock import Clock, Handle
 from actors.trace import Trace
 

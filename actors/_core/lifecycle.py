@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, Any
 import anyio
 
 from actors._core import current
-from actors._core.call import read_call
 from actors._core.cell import Cell, Instance, State
 from actors._core.owned import get_task_name
 from actors._core.slips import describe_hook_error
 from actors._core.tasks.hook_task import HookTask, StartResult, begin_start, create_hook_task
 from actors._core.variables import run_in_context
+from actors.call import read_call
 from actors.errors import StartFailed
 from actors.exit import CRASHED, KILLED, SHUTDOWN, SYSTEM_STOPS, Exit, describe_error
 from actors.log import log

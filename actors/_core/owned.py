@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 from actors._core import current
 from actors._core.asks import OK
-from actors._core.call import read_call
 from actors._core.tasks.support import schedule_task
+from actors.call import read_call
 from actors.codec import Frame
 from actors.errors import AskCycle, Refused
 from actors.exit import CRASHED, KILLED, Exit, describe_error

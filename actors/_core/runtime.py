@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from actors._core import current
 from actors._core.asks import DOWN, OK, REFUSED, TOO_LARGE, PendingAsks
-from actors._core.call import PLAIN, read_call
 from actors._core.loops import Loops
-from actors._core.portal import SystemPortal
+from actors._core.system_portal import SystemPortal
 from actors._core.task_asks import TaskAsk, TaskAsks
 from actors._core.tasks.support import schedule_task
+from actors.call import PLAIN, read_call
 from actors.clock import Clock, LoopClock
 from actors.clock_jumps import ClockJumpMonitor
 from actors.codec import Codec, Frame, Header, MessageNotAccepted, Route, TurnReached
@@ -30,16 +30,16 @@ from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import wrap
 from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
-from actors.jobs.timing import JobLedger
 from actors.log import log, warn_once
 from actors.message import Message, find_class_name
+from actors.processes.timing import JobLedger
 from actors.ref import Ref
 from actors.spans import Spans
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell, Instance
-    from actors.durable.claims import Claims
     from actors.durable.journal import Journal
+    from actors.sharding.claims import Claims
     from actors.supervision import ChildSpec
 
 Tap = Callable[[Header, Frame], object]

@@ -11,7 +11,7 @@ from actors._core.drain import drain
 from actors._core.tasks.support import schedule_task
 from actors.exit import SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.log import log
-from actors.remoting.keys.handover import Handover
+from actors.sharding.handover import Handover
 
 if TYPE_CHECKING:
     import signal

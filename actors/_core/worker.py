@@ -13,13 +13,13 @@ from threading import get_ident
 from typing import TYPE_CHECKING, Any
 
 from actors._core.asks import OK
-from actors._core.call import PLAIN, TickCall, read_call
 from actors._core.cell import RUNNING, Cell
 from actors._core.owned import ELSEWHERE, Later, start_deferred_reply, wait_for_room
 from actors._core.slips import describe_hook_error
 from actors._core.tasks.parked import ParkedWorker
 from actors._core.tasks.support import CAN_SWITCH_TASKS
 from actors._core.variables import FINISHED, resume_in_context
+from actors.call import PLAIN, TickCall, read_call
 from actors.codec import Frame, MarkedRoute, MarkReached
 from actors.errors import UNHANDLED, MailboxFull, Refused
 from actors.exit import CANCELLED, CRASHED, KILLED, Exit

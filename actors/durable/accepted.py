@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import Iterator
 from typing import Any
 
-from actors._core.call import TickCall, read_call
 from actors._core.cell import Cell, State
 from actors._core.drain import POLL_SECONDS, drain
 from actors._core.keyed import KeyedRestartManager
 from actors._core.runtime import Runtime
+from actors.call import TickCall, read_call
 from actors.clock import LoopClock
 from actors.codec import Frame
 from actors.durable.fields import find_durable_fields

@@ -13,10 +13,10 @@ from actors._core.lifecycle import wait_until_done
 from actors.durable.journal import Journal, wait_for_commit
 from actors.durable.snapshot import REMINDERS
 from actors.durable.store import Change
+from actors.durable.subscriptions import list_subscription_keys
 from actors.durable.wakeups import PREFIX, parse_mark_key
 from actors.errors import StoreFailed
 from actors.jobs.store import RATE_PREFIX
-from actors.patterns.topic_records import list_subscription_keys
 from actors.supervision import Keyed
 
 LISTING_SHARE = 0.8

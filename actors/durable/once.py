@@ -12,9 +12,9 @@ import msgspec
 
 from actors._core.abandon import ABANDONED
 from actors._core.asks import OK, REFUSED
-from actors._core.call import read_call
 from actors._core.cell import Cell
 from actors._core.owned import ELSEWHERE, Later, start_task
+from actors.call import read_call
 from actors.codec import UrgentFrame
 from actors.durable.digest import compute_digest, matches_earlier_digest
 from actors.durable.fingerprint import compute_fingerprint, matches_fingerprint

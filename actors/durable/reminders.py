@@ -10,8 +10,8 @@ from collections.abc import Callable
 
 import msgspec
 
-from actors._core.call import TickCall, encode_call
 from actors._core.cell import Cell, State
+from actors.call import TickCall, encode_call
 from actors.clock_jumps import MAX_SKEW_SECONDS
 from actors.durable.read_back import check_read_back
 from actors.durable.schedule import Schedule, ScheduleTimer

@@ -11,9 +11,9 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from actors._core.asks import OK
-from actors._core.call import TickCall, read_call
 from actors._core.cell import Cell, State
 from actors._core.owned import ELSEWHERE, Later
+from actors.call import TickCall, read_call
 from actors.codec import Frame
 from actors.durable.fields import DurableFields
 from actors.durable.journal import Journal, JournalEntry, wait_for_commit

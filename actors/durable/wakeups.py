@@ -29,7 +29,7 @@ from actors.log import warn_once
 from actors.supervision import Keyed
 
 if TYPE_CHECKING:
-    from actors.durable.claims import Claims
+    from actors.sharding.claims import Claims
 
 PREFIX = "//wake/"
 """No state has a key that begins like this."""

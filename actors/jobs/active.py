@@ -7,14 +7,14 @@ import msgspec
 from actors._core import current
 from actors._core.abandon import Abandonable
 from actors._core.asks import OK, REFUSED
-from actors._core.call import PLAIN
 from actors._core.runtime import Runtime
+from actors.call import PLAIN
 from actors.codec import Codec
 from actors.encoding.supplement import split_record, wrap
 from actors.errors import Refused
 from actors.jobs.job import JobRecord, JobStatus
-from actors.jobs.timing import JobRun
 from actors.message import find_type
+from actors.processes.timing import JobRun
 from actors.ref import Ref
 
 CRASH = "crashed"

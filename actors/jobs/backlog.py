@@ -7,10 +7,10 @@ from actors.context import Context
 from actors.durable.schedule import Schedule, ScheduleTimer
 from actors.jobs.active import ActiveJob
 from actors.jobs.job import JobRecord
+from actors.jobs.pool import MIN_SECONDS
 from actors.jobs.store import JobStore
 from actors.jobs.table import JobTable
 from actors.message import Tell
-from actors.patterns.pool import MIN_SECONDS
 
 
 class Begin(Tell, wire_name="actors.jobs.Begin"):

@@ -13,9 +13,9 @@ from functools import partial
 
 from actors._core.cell import Cell, State
 from actors.jobs.ownership import shared_programs
-from actors.jobs.processes import ProcessTree
 from actors.jobs.programs import Program
 from actors.log import warn_once
+from actors.processes.tree import ProcessTree
 
 POLL_SECONDS = 0.05
 EXIT_SECONDS = 0.5

@@ -7,9 +7,9 @@ from traceback import walk_tb
 from typing import Any
 
 from actors._core.abandon import ABANDONED
-from actors._core.call import read_call
 from actors._core.cell import Cell
 from actors._core.owned import Later
+from actors.call import read_call
 from actors.errors import Refused
 from actors.log import LIBRARY_DIRECTORY
 

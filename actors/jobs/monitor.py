@@ -16,19 +16,19 @@ from typing import Any
 import msgpack
 
 from actors._core.abandon import ABANDONED
-from actors._core.call import read_call
 from actors._core.cell import Cell
+from actors.call import read_call
 from actors.errors import Refused
-from actors.jobs import channel
 from actors.jobs.cleanup import JobScope, ProcessJobs
 from actors.jobs.handler import JobHandler, was_waiting_for_thread
 from actors.jobs.ownership import current_job, track_programs
-from actors.jobs.timing import NOT_ADMITTED, Admission
 from actors.log import warn_once
 from actors.message import Progress
-from actors.remoting.placement import SPAWNER
+from actors.processes import channel
+from actors.processes.placement import SPAWNER
+from actors.processes.timing import NOT_ADMITTED, Admission
+from actors.processes.worker_probe import find_task_owner
 from actors.remoting.ref import MAX_WIRE_SECONDS
-from actors.remoting.worker_probe import find_task_owner
 from actors.system import System
 
 SAMPLE_SECONDS = 0.05

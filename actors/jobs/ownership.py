@@ -19,8 +19,8 @@ from typing import Any, Protocol
 
 import anyio.to_thread
 
-from actors.jobs.processes import ProcessTree
 from actors.jobs.programs import Program
+from actors.processes.tree import ProcessTree
 
 
 class ProgramOwner(Protocol):

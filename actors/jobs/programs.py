@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any
 from weakref import ref
 
-from actors.jobs.processes import ProcessTree, find_writers, name_writing_end
+from actors.processes.tree import ProcessTree, find_writers, name_writing_end
 
 HAS_WAITID = hasattr(os, "waitid")  # Windows lacks it.
 

@@ -9,9 +9,9 @@ import msgspec
 
 from actors._core import current
 from actors._core.abandon import Abandonable
-from actors._core.call import read_call
 from actors._core.cell import State
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
+from actors.call import read_call
 from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import unwrap
 from actors.errors import UNSUPPORTED, ActorError, Refused
@@ -19,10 +19,10 @@ from actors.exit import MOVED, SHUTDOWN, Exit, describe_error
 from actors.jobs.active import CRASH, ActiveJob
 from actors.jobs.backlog import Backlog, Begin, Due
 from actors.jobs.job import Cancel, Discard, Inspect, JobRecord, JobRules, JobState, ListJobs, Result, Retry, Submit
+from actors.jobs.pool import Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
 from actors.jobs.table import Forget, JobTable
-from actors.jobs.timing import NOT_ADMITTED
 from actors.message import Ask, Progress, Streamed, find_type
-from actors.patterns.pool import Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
+from actors.processes.timing import NOT_ADMITTED
 from actors.ref import Down
 from actors.supervision import ChildSpec, omit_key
 

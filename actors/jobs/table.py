@@ -12,9 +12,9 @@ from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.errors import Refused, StoreFailed
 from actors.jobs.active import ActiveJob
 from actors.jobs.job import JobRecord, JobRules, JobState, JobStatus, ListJobs
+from actors.jobs.pool import MIN_SECONDS
 from actors.jobs.store import JobStore
 from actors.message import Tell
-from actors.patterns.pool import MIN_SECONDS
 from actors.timer import Alarm
 
 END_REPORT_SECONDS = 0.5

@@ -12,18 +12,18 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from actors._core.call import PLAIN
 from actors._core.cell import State
 from actors._core.keyed import KeyedRestartManager
+from actors._core.stream import CAPACITY, CREDIT, HANDLING_SECONDS, Stream
 from actors.actor import Actor
+from actors.call import PLAIN
 from actors.encoding.report import Report
 from actors.errors import ActorError, Refused, StoreFailed
 from actors.exit import IDLE, MISSING, MOVED, SYSTEM_STOPS
 from actors.mailbox import Overflow, Policy
 from actors.message import Ask, Message, Tell, Turn
-from actors.patterns.stream import CAPACITY, CREDIT, HANDLING_SECONDS, Stream
 from actors.ref import Down, Ref
-from actors.remoting.errors import DISCONNECTED
+from actors.remote_errors import DISCONNECTED
 from actors.supervision import omit_key
 
 if TYPE_CHECKING:

@@ -12,10 +12,10 @@ import msgspec
 
 from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.store import Change
+from actors.durable.subscriptions import Record, format_ticket_key
 from actors.durable.wakeups import TOPIC_SUFFIX, Wakeup, WakeupMark, build_call
 from actors.errors import StoreFailed
 from actors.exit import CRASHED, Exit
-from actors.patterns.topic_records import Record, format_ticket_key
 
 if TYPE_CHECKING:
     from actors.context import Context

@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any, Protocol
 import msgspec
 
 from actors._core.asks import CYCLE
-from actors._core.call import read_call
 from actors._core.cell import Cell
 from actors._core.task_asks import is_waiting_for
+from actors.call import read_call
+from actors.remote_errors import UNREADABLE, ConnectionViolation
 from actors.remoting import wire
-from actors.remoting.errors import UNREADABLE, ConnectionViolation
 from actors.remoting.remote_ask import AskOrigin, RemoteAsk
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from typing import Protocol, cast
 
 from actors._core.loops import Loops
 from actors.clock import Clock, Handle
-from actors.remoting.errors import ConnectionViolation
+from actors.remote_errors import ConnectionViolation
 from actors.remoting.handshake import ClosedByPeer, Hello
 from actors.remoting.limits import SOCKET_BYTES, WRITE_BYTES, Limits
 from actors.remoting.security import Security, Tls

@@ -7,8 +7,8 @@ from typing import Any
 
 from actors._core.lifecycle import wait_until_done
 from actors.log import log
+from actors.remote_errors import ConnectionViolation, PeerRefused, Unreachable
 from actors.remoting.connection import LINGER_SECONDS, NodeConnection
-from actors.remoting.errors import ConnectionViolation, PeerRefused, Unreachable
 from actors.remoting.peer import Peer
 from actors.remoting.remoting import Remoting
 from actors.remoting.security import Security, tls_context

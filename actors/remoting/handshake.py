@@ -16,8 +16,8 @@ from enum import Enum
 
 import msgspec
 
+from actors.remote_errors import UNREADABLE, ConnectionViolation
 from actors.remoting import wire
-from actors.remoting.errors import UNREADABLE, ConnectionViolation
 from actors.remoting.limits import MAX_NAME_CHARACTERS
 from actors.remoting.security import Prover
 

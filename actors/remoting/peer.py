@@ -8,20 +8,20 @@ from typing import TYPE_CHECKING, Any, cast
 import msgspec
 
 from actors._core.asks import CYCLE, DOWN, FULL, OK, REFUSED, TIMEOUT, TOO_LARGE, OpenAsk
-from actors._core.call import PLAIN, encode_call
+from actors.call import PLAIN, encode_call
 from actors.codec import Frame, Route, UrgentFrame
 from actors.errors import MailboxFull
 from actors.exit import MISSING, SYSTEM_STOPS
 from actors.mailbox import Policy
 from actors.ref import Ref
+from actors.remote_errors import DISCONNECTED, UNREADABLE, ConnectionViolation, FrameTooLarge
 from actors.remoting import chase, wire
-from actors.remoting.errors import DISCONNECTED, UNREADABLE, ConnectionViolation, FrameTooLarge
 from actors.remoting.handshake import ClosedByPeer, Hello
-from actors.remoting.keys.sharing import KeySharing
 from actors.remoting.limits import MAX_KNOWN_PATHS, MAX_OPEN_ASKS, WRITE_BYTES, Limits
 from actors.remoting.outbox import Outbox
 from actors.remoting.remote_ask import RemoteAsk, RemoteSenderSlot
 from actors.remoting.session import Event
+from actors.remoting.sharing import KeySharing
 from actors.remoting.statistics import PeerStatistics
 from actors.remoting.watches import IncomingWatches, OutgoingWatches
 from actors.trace import Trace
@@ -29,7 +29,7 @@ from actors.trace import Trace
 if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors._core.runtime import Runtime
-    from actors.jobs.ledger import ProcessLedger
+    from actors.processes.ledger import ProcessLedger
     from actors.remoting.connection import NodeConnection
 
 STATUSES = (OK, REFUSED, DOWN, TIMEOUT, FULL, CYCLE)

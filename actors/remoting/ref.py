@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Any
 
 from actors._core import current
 from actors._core.asks import DOWN
-from actors._core.call import PLAIN, encode_call, read_call
+from actors.call import PLAIN, encode_call, read_call
 from actors.codec import contiguous_body
 from actors.errors import Refused
 from actors.message import AskOf, TellOf
 from actors.ref import DEFAULT_ASK_SECONDS, Down, Ref
+from actors.remote_errors import DISCONNECTED, UNREADABLE, FrameTooLarge
 from actors.remoting import wire
-from actors.remoting.errors import DISCONNECTED, UNREADABLE, FrameTooLarge
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell, Watcher

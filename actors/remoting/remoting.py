@@ -13,8 +13,8 @@ import msgspec
 
 from actors._core.lifecycle import wait_until_done
 from actors.log import log
+from actors.remote_errors import ConnectionViolation, Unreachable
 from actors.remoting.connection import LINGER_SECONDS, NodeConnection
-from actors.remoting.errors import ConnectionViolation, Unreachable
 from actors.remoting.handshake import (
     HIGHEST_VERSION,
     LOWEST_VERSION,

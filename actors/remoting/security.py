@@ -9,7 +9,7 @@ from typing import Protocol
 
 import msgspec
 
-from actors.remoting.errors import ConnectionViolation
+from actors.remote_errors import ConnectionViolation
 from actors.remoting.reloading import ReloadingContext
 
 MIN_SECRET_BYTES = 16

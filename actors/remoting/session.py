@@ -7,8 +7,8 @@ credit. A side that has nothing to send sends heartbeats; if none arrive, the co
 
 from typing import Any, NoReturn
 
+from actors.remote_errors import ConnectionViolation
 from actors.remoting import wire
-from actors.remoting.errors import ConnectionViolation
 from actors.remoting.handshake import Handshake, HandshakeStep, Hello, decode_close_reason, encode_close_frame
 from actors.remoting.limits import HANDSHAKE_FRAME_BYTES, Limits
 from actors.remoting.wire import ASK, ASK_HEAD, CREDIT, REPLY, REPLY_HEAD, TELL, FrameSplitter, read_tell

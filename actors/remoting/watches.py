@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 import msgspec
 
 from actors.ref import Down, Ref
+from actors.remote_errors import DISCONNECTED, UNREADABLE, ConnectionViolation
 from actors.remoting import wire
-from actors.remoting.errors import DISCONNECTED, UNREADABLE, ConnectionViolation
 from actors.remoting.limits import MAX_WATCHES
 
 if TYPE_CHECKING:

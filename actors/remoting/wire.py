@@ -7,7 +7,7 @@ three parts of a mailbox frame unchanged, so they can be relayed without decodin
 import struct
 from collections.abc import Iterator
 
-from actors.remoting.errors import ConnectionViolation
+from actors.remote_errors import ConnectionViolation
 
 HELLO, PROOF, REFUSE, PING, CREDIT, TELL, ASK, REPLY, WATCH, UNWATCH, DOWN, GOODBYE, CHASE, WITHDRAW = range(1, 15)
 SHARE, LEAVE, LEAVE_SEEN = SHARING = range(15, 18)

@@ -6,9 +6,9 @@ from collections.abc import AsyncIterable, AsyncIterator, Awaitable
 from typing import Any
 
 from actors._core.asks import OK
-from actors._core.call import PLAIN, read_call
 from actors._core.cell import Cell
 from actors._core.owned import ELSEWHERE, Later
+from actors.call import PLAIN, read_call
 from actors.errors import UNHANDLED, Refused
 from actors.log import log
 from actors.streamed.slot import WINDOW_BYTES, WINDOW_ITEMS, ItemSink, get_item_codec

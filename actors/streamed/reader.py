@@ -8,7 +8,7 @@ from typing import Any, Self
 from actors._core.slips import build_seconds_error
 from actors.errors import AskTimeout, Refused, Unpackable
 from actors.message import Streamed
-from actors.remoting.errors import UNREADABLE
+from actors.remote_errors import UNREADABLE
 from actors.streamed.slot import WINDOW_BYTES, WINDOW_ITEMS, Grant, StreamAsk, get_item_codec
 
 

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, suppress
 
-from actors.threaded.portal import Portal
+from actors._core.portal import Portal
 
 
 class LoopThread[T, P: Portal]:

@@ -4,7 +4,7 @@ from typing import Any
 
 from actors import ActorError, Down, Exit, Ref
 from actors.exit import NORMAL
-from actors.remoting.errors import DISCONNECTED
+from actors.remote_errors import DISCONNECTED
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.config import ServerConfig

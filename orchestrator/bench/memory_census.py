@@ -20,7 +20,7 @@ import msgspec
 
 from actors import Actor, Ref, System
 from actors._core.cell import Cell
-from actors._core.instances import SupervisorActor
+from actors.instances import SupervisorActor
 
 ALIGNMENT_BYTES = 16
 """The block size of Python's allocator."""

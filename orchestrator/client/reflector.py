@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from actors import Actor, Down, ReceiveTimeout, Tell
 from actors.delays import compute_delay
 from actors.exit import Exit
-from actors.remoting.errors import DISCONNECTED
+from actors.remote_errors import DISCONNECTED
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.status_error import needs_new_list
 from orchestrator.client import requests

@@ -4,7 +4,7 @@ from collections import deque
 from dataclasses import dataclass, field
 
 from actors import Clock, Exit, System
-from actors.remoting.placement import SPAWNER
+from actors.processes.placement import SPAWNER
 from orchestrator.health import MAX_SUBJECTS, LastingFailure, format_cause
 
 LOOP_CRASHES = 3

@@ -16,7 +16,7 @@ from sys import intern
 from typing import NamedTuple
 
 from actors import Actor, AskTimeout, Down, Ref, Refused, System, Unpackable
-from actors.remoting.errors import FrameTooLarge
+from actors.remote_errors import FrameTooLarge
 from actors.remoting.network import Network
 from actors.remoting.security import Security, Tls
 from orchestrator.cluster.config import ClusterConfig

@@ -9,7 +9,7 @@ import msgspec
 
 from actors import Actor, ActorError, Ask, Ref, Tell
 from actors.delays import align_delay
-from actors.remoting.errors import ConnectionViolation
+from actors.remote_errors import ConnectionViolation
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.timestamps import rfc3339

@@ -7,7 +7,7 @@ invariant is that each job runs once and succeeds at its first attempt, and that
 import asyncio
 
 from actors import Actor, Ask, Exit, JobRules, Jobs, Pool, PoolSize, Refused, System, child
-from actors.jobs.timing import NOT_ADMITTED, Admission
+from actors.processes.timing import NOT_ADMITTED, Admission
 from tests.actors.scene import Scene
 
 JOBS = 8

@@ -16,7 +16,7 @@ PROGRAM = """
 import sys
 import asyncio
 from actors import Actor, Ask, Durable, System
-from actors.remoting import worker
+from actors import worker_main as worker
 from actors.testing import DeterministicLoop
 
 class Add(Ask[int]):

@@ -9,14 +9,14 @@ ALLOWED = [
     [
         "actors.actor",
         "actors.context",
-        "actors._core.instances",
-        "actors.remoting.keys.key_proxy",
-        "actors.remoting.placement",
-        "actors.remoting.process",
+        "actors.instances",
+        "actors.sharding.key_proxy",
+        "actors.processes.placement",
+        "actors.processes.process",
         "actors.system",
         "actors.threaded.system",
     ],
-    ["actors._core.cell", "actors._core.current", "actors.durable.claims", "actors.ref", "actors._core.runtime"],
+    ["actors._core.cell", "actors._core.current", "actors.sharding.claims", "actors.ref", "actors._core.runtime"],
 ]
 """``actors/__init__.py`` gives the reasons."""
 

@@ -7,9 +7,9 @@ from contextlib import closing
 import pytest
 
 from actors import Actor, Ask, JobRules, Jobs, PoolSize, Refused, System, submit
-from actors.jobs.channel import StepMarker, create_marker_file
-from actors.jobs.ledger import ProcessLedger
-from actors.jobs.timing import JobLedger, JobRun
+from actors.processes.channel import StepMarker, create_marker_file
+from actors.processes.ledger import ProcessLedger
+from actors.processes.timing import JobLedger, JobRun
 
 
 @pytest.fixture

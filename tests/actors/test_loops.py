@@ -9,15 +9,15 @@ from prometheus_client import CollectorRegistry
 from structlog.testing import capture_logs
 
 from actors import Actor, ActorError, Ask, Durable, Jobs, Keyed, System, Tell, submit
-from actors.durable.addresses import NodeAddresses
-from actors.durable.claims import Claims
 from actors.durable.journal import Journal
 from actors.durable.store import Change, Stored
 from actors.durable.wakeups import MarkScanner, format_mark_key
 from actors.errors import StoreFailed
 from actors.metrics import Metrics
 from actors.remoting.dialer import Dialer
-from actors.remoting.keys.handover import Handover
+from actors.sharding.addresses import NodeAddresses
+from actors.sharding.claims import Claims
+from actors.sharding.handover import Handover
 from actors.testing import MemoryNetwork, SharedMemoryStore
 from actors.testing.store import MemorySession
 from tests.actors.remoting.nodes import SECRET, two_nodes

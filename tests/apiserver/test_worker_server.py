@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from actors import Down, System
-from actors.remoting.errors import DISCONNECTED
+from actors.remote_errors import DISCONNECTED
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver import mirror_feed
 from orchestrator.apiserver.config import ServerConfig

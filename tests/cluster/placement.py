@@ -27,4 +27,4 @@ def list_worker_pids() -> list[int]:
     """The worker processes below this one."""
     command = ["ps", "-ww", "-o", "pid=,args=", "--ppid", str(os.getpid())]
     result = subprocess.run(command, capture_output=True, text=True)
-    return [int(line.split()[0]) for line in result.stdout.splitlines() if "actors.remoting.worker" in line]
+    return [int(line.split()[0]) for line in result.stdout.splitlines() if "actors.worker_main" in line]

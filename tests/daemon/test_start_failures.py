@@ -10,7 +10,7 @@ from structlog.testing import capture_logs
 
 from actors import Actor, Refused, System, child, rest_for_one
 from actors.errors import AskTimeout, StartFailed
-from actors.remoting.process import NodeDied
+from actors.processes.process import NodeDied
 from orchestrator.cli.background import launch_daemon
 from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.errors import StartError

@@ -42,7 +42,7 @@ def list_worker_pids(daemon: Daemon) -> list[int]:
     for folder in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             status = (folder / "stat").read_text().rpartition(")")[2].split()
-            if int(status[1]) == parent and b"actors.remoting.worker" in (folder / "cmdline").read_bytes():
+            if int(status[1]) == parent and b"actors.worker_main" in (folder / "cmdline").read_bytes():
                 pids.append(int(folder.name))
     return sorted(pids)
 

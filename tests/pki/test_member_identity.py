@@ -9,7 +9,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
 from actors import System
-from actors.remoting.errors import PeerRefused
+from actors.remote_errors import PeerRefused
 from actors.remoting.security import Tls
 from orchestrator.cluster.keys import ensure_member_certificate
 from orchestrator.cluster.membership import load_member_tls

@@ -8,7 +8,7 @@ from types import FrameType
 
 from actors import Actor, Ask, Exit, Ref
 from actors._core import current
-from actors.remoting.placement import Placed
+from actors.processes.placement import Placed
 from orchestrator.bench.cpu_profile import SAMPLE_SECONDS
 from orchestrator.cluster.placement import format_worker_node_name
 from orchestrator.cluster.profiling.sampler import CAN_SAMPLE_CPU, sample_cpu

@@ -10,7 +10,7 @@ from contextlib import suppress
 import msgspec
 
 from actors import Actor, Ask, Down, System
-from actors.remoting.placement import Placed
+from actors.processes.placement import Placed
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import PODS

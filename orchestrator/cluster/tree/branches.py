@@ -8,8 +8,8 @@ from functools import partial
 import msgspec
 
 from actors import ChildSpec, Mailbox, Supervisor, child, drop_oldest, one_for_one
-from actors.remoting.placement import Placed
-from actors.remoting.process import NodeProcess
+from actors.processes.placement import Placed
+from actors.processes.process import NodeProcess
 from orchestrator.client.election import LeaderElector
 from orchestrator.client.recorder import EventWriter
 from orchestrator.cluster import renewal

@@ -1,6 +1,6 @@
 """Runs calls on a cluster's event loop for code outside that loop."""
 
-from actors.threaded import portal
+from actors._core import portal
 
 
 class Portal(portal.Portal):

@@ -27,10 +27,10 @@ from actors import (
 from actors._core.loops import Loops
 from actors.clock import LoopClock
 from actors.durable.journal import Journal, wait_for_commit
-from actors.durable.parent import Commit, serve_store_request
 from actors.durable.reminders import ReminderRecord
 from actors.durable.saver import MAX_PENDING_EVENTS
 from actors.durable.store import Change, Stored
+from actors.processes.parent_store import Commit, serve_store_request
 from actors.testing import MemoryStore
 from tests.actors.durable.accounts import Document, Note
 from tests.actors.scene import FAST

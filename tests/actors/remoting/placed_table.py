@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from actors import Actor, Ask, Limits, System, Tell
-from actors.remoting.placement import Spawner
+from actors.processes.placement import Spawner
 from tests.actors.remoting.nodes import two_nodes
 
 

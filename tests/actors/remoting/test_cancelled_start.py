@@ -6,8 +6,8 @@ from contextlib import suppress
 import pytest
 
 from actors import Actor, Ask, StartFailed, System
-from actors.durable.parent import Load
-from actors.remoting.placement import HowBusy, HowEnded, Place, Ready, Remove
+from actors.processes.parent_store import Load
+from actors.processes.placement import HowBusy, HowEnded, Place, Ready, Remove
 from actors.supervision import Restart
 from tests.actors.cast import Total
 from tests.actors.remoting.placed_table import two_nodes_with_spawner

@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from actors import Actor, Ask, AskTimeout, Ref, System
+from actors.remote_errors import ConnectionViolation
 from actors.remoting import chase
-from actors.remoting.errors import ConnectionViolation
 from actors.testing import MemoryNetwork
 from tests.actors.circle import Member, Pass
 from tests.actors.remoting.nodes import SECRET, two_nodes

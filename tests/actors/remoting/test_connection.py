@@ -6,8 +6,8 @@ import pytest
 from msgspec import structs
 
 from actors import Down, System
+from actors.remote_errors import ConnectionViolation, PeerRefused, Unreachable
 from actors.remoting import remoting, wire
-from actors.remoting.errors import ConnectionViolation, PeerRefused, Unreachable
 from actors.remoting.handshake import Handshake
 from actors.remoting.security import Secret, SecretProver
 from actors.testing import MemoryNetwork

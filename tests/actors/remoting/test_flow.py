@@ -7,7 +7,7 @@ import pytest
 
 from actors import Actor, AskTimeout, Limits, Mailbox, System, drop_newest, fail, wait
 from actors.mailbox import Overflow
-from actors.remoting.errors import FrameTooLarge
+from actors.remote_errors import FrameTooLarge
 from actors.testing import MemoryNetwork
 from tests.actors.remoting.nodes import ADDRESS, SECRET, Echo, Note, Server, two_nodes
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from actors import System
-from actors.remoting.errors import PeerRefused, Unreachable
+from actors.remote_errors import PeerRefused, Unreachable
 from actors.remoting.network import parse_address
 from actors.remoting.security import Secret, Security, Tls
 from tests.actors.cast import Counter, Total

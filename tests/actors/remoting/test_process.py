@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from actors import Actor, Ask, Backoff, Down, Limits, Ref, Refused, StartFailed, System, temporary
+from actors._core.factories import NotImportable, import_name
+from actors.processes.placement import Placed
 from actors.ref import DEFAULT_ASK_SECONDS
-from actors.remoting.factories import NotImportable, import_name
-from actors.remoting.placement import Placed
 from actors.testing import Probe
 from tests.actors.cast import Add, Counter, Crash, Total
 from tests.actors.circle import Member, Pass

@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from actors.remote_errors import ConnectionViolation
 from actors.remoting import wire
-from actors.remoting.errors import ConnectionViolation
 from actors.remoting.handshake import HIGHEST_VERSION, LOWEST_VERSION, MAGIC, Handshake, Hello
 from actors.remoting.limits import HANDSHAKE_FRAME_BYTES, Limits
 from actors.remoting.security import Secret, SecretProver

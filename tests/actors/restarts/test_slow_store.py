@@ -9,7 +9,7 @@ import pytest
 from actors import Actor, Keyed, StoreFailed, Subscribe, Subscriptions, System, Topic, child
 from actors.durable.prefix_listing import list_below_prefixes
 from actors.durable.store import Change
-from actors.patterns.topic_records import TICKET_PREFIX, Record
+from actors.durable.subscriptions import TICKET_PREFIX, Record
 from actors.testing import MemoryStore, SharedMemoryStore
 from tests.actors.restarts.fleet import Listener, Say
 from tests.actors.restarts.rooms import IDLE_SECONDS, Deployment, Erase, Member

@@ -6,7 +6,7 @@ from contextlib import suppress
 import pytest
 
 from actors import System
-from actors.remoting.errors import PeerRefused, Unreachable
+from actors.remote_errors import PeerRefused, Unreachable
 from orchestrator.client.nodes.incarnation import FIRST_INCARNATION, RESTORE, ROLLBACK
 from orchestrator.cluster.incarnation.fence import IncarnationFence
 from orchestrator.cluster.incarnation.record import IncarnationRecord, read_incarnation_record, write_incarnation_record

@@ -11,21 +11,21 @@ from typing import Any
 import msgspec
 
 from actors._core.abandon import ABANDONED, Abandonable
-from actors._core.call import read_call
 from actors._core.cell import Cell, State
 from actors._core.drain import drain
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors._core.restart_manager import RestartManager
 from actors.actor import Actor
+from actors.call import read_call
 from actors.codec import Frame
 from actors.encoding.report import Report
 from actors.errors import AskTimeout, Refused, StartFailed
 from actors.exit import Exit
 from actors.jobs.handler import JobHandler
-from actors.jobs.timing import NOT_ADMITTED, Admission, JobLedger, JobRun
 from actors.message import Ask, Progress, Streamed, Tell
+from actors.processes.placement import Placed
+from actors.processes.timing import NOT_ADMITTED, Admission, JobLedger, JobRun
 from actors.ref import Down, Ref
-from actors.remoting.placement import Placed
 from actors.supervision import ChildSpec, Intensity, Keyed, child, omit_key, temporary
 
 MIN_SECONDS = 0.001

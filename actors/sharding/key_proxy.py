@@ -5,25 +5,25 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from actors._core.call import read_call
 from actors._core.owned import ELSEWHERE
 from actors.actor import Actor
+from actors.call import read_call
 from actors.codec import Frame, UrgentFrame
 from actors.exit import MISSING, NORMAL, SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.mailbox import Mailbox
 from actors.ref import Down
-from actors.remoting.errors import DISCONNECTED
-from actors.remoting.keys.connector import connect_to_holder
-from actors.remoting.keys.sharing import get_keyed_path
+from actors.remote_errors import DISCONNECTED
 from actors.remoting.peer import Peer
 from actors.remoting.remote_ask import RemoteAsk
+from actors.remoting.sharing import get_keyed_path
 from actors.remoting.watches import DownPayload
+from actors.sharding.connector import connect_to_holder
 from actors.supervision import ChildSpec
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
-    from actors.durable.claims import Claims
     from actors.remoting.remoting import Remoting
+    from actors.sharding.claims import Claims
 
 RECLAIM_DELAY_SECONDS = 0.05
 """The delay before a proxy whose actor is gone asks again who holds the key."""

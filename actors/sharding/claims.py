@@ -9,13 +9,13 @@ import asyncio
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from actors.durable.addresses import NodeAddresses
 from actors.durable.isolation import call_for_keys, fail_waiters
 from actors.durable.journal import Journal
 from actors.durable.store import NODE_PREFIX, Holder, Session
 from actors.errors import LeaseLost, StoreFailed
 from actors.exit import MOVED, Exit
 from actors.log import log
+from actors.sharding.addresses import NodeAddresses
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell

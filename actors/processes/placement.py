@@ -20,17 +20,17 @@ import msgspec
 from actors._core import lifecycle
 from actors._core.cell import State
 from actors._core.drain import count_handled_if_idle, has_work, has_work_or_timers
+from actors._core.factories import NotImportable, find_factory, import_name
 from actors._core.restart_manager import RestartManager
 from actors.actor import Actor
 from actors.codec import Frame, frame_size
 from actors.encoding.custom_types import Exact
 from actors.errors import ActorError, AskTimeout, MailboxFull, NameTaken, Refused, StartFailed
 from actors.exit import CRASHED, KILLED, MISSING, NORMAL, SHUTDOWN, Exit
-from actors.jobs.timing import JobLedger
 from actors.message import Ask, Progress, Turn, find_class_name
+from actors.processes.timing import JobLedger
 from actors.ref import Down, Ref
-from actors.remoting.errors import FrameTooLarge
-from actors.remoting.factories import NotImportable, find_factory, import_name
+from actors.remote_errors import FrameTooLarge
 from actors.remoting.wire import ASK_HEAD
 from actors.supervision import Keyed, Restart, should_restart_after
 

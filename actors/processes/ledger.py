@@ -10,9 +10,9 @@ import msgpack
 
 from actors._core.runtime import Runtime
 from actors.encoding.supplement import split_record
-from actors.jobs import channel
-from actors.jobs.timing import Admission, JobLedger, JobRun
 from actors.message import Progress
+from actors.processes import channel
+from actors.processes.timing import Admission, JobLedger, JobRun
 
 SILENCE_SECONDS = 2.0
 """How long an overdue job is spared while its process does not report, and no other job is known to be the cause."""

@@ -12,24 +12,24 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from actors._core.factories import import_name
 from actors._core.lifecycle import wait_until_done
 from actors.actor import Actor
 from actors.encoding.custom_types import Exact
 from actors.errors import ActorError
 from actors.exit import Exit
-from actors.jobs.timing import RECHECK_SECONDS, Admission
+from actors.processes.placement import SPAWNER, Ready, Remove
+from actors.processes.timing import RECHECK_SECONDS, Admission
+from actors.processes.worker_logs import LogReceiver
+from actors.processes.worker_probe import BLOCKED_SECONDS, WorkerProbe
 from actors.ref import Down, Ref
-from actors.remoting.errors import ConnectionViolation
-from actors.remoting.factories import import_name
+from actors.remote_errors import ConnectionViolation
 from actors.remoting.limits import Limits, limits_silence_of_workers
 from actors.remoting.peer import Peer
-from actors.remoting.placement import SPAWNER, Ready, Remove
 from actors.remoting.security import Secret
-from actors.remoting.worker_logs import LogReceiver
-from actors.remoting.worker_probe import BLOCKED_SECONDS, WorkerProbe
 
 if TYPE_CHECKING:
-    from actors.jobs.ledger import ProcessLedger
+    from actors.processes.ledger import ProcessLedger
 
 START_SECONDS = 30.0
 """Deadline for the process to connect, and for its setup if its silence is limited. Imports can take long."""
@@ -46,7 +46,7 @@ BOOT = "; ".join(
     (
         "import sys",
         "sys.path[:] = sys.argv.pop().split(chr(10))",
-        "from actors.remoting.worker import main",
+        "from actors.worker_main import main",
         "sys.exit(main())",
     )
 )
@@ -126,7 +126,7 @@ class NodeProcess(Actor):
 
     async def start(self) -> None:
         if self.context.system.journal is not None:
-            from actors.durable.parent import serve_store_request  # needed only with a store
+            from actors.processes.parent_store import serve_store_request  # needed only with a store
 
             self._serve = serve_store_request
         parent_socket, child_socket = socket.socketpair()
@@ -167,7 +167,7 @@ class NodeProcess(Actor):
 
     async def _replace_when_retired(self, process: asyncio.subprocess.Process) -> None:
         """Replace the process within this instance, so that no supervisor counts a restart."""
-        from actors.jobs.processes import ProcessTree
+        from actors.processes.tree import ProcessTree
 
         jobs = self._jobs
         assert jobs is not None, "the process has started"
@@ -231,7 +231,7 @@ class NodeProcess(Actor):
     def _kill_programs_of_jobs(self, process: asyncio.subprocess.Process) -> None:
         """If the process has run the workers of a pool, kill it and all programs that it has started."""
         if self._jobs is not None and self._jobs.has_workers:
-            from actors.jobs.processes import ProcessTree
+            from actors.processes.tree import ProcessTree
 
             ProcessTree(process.pid).kill()
 
@@ -277,8 +277,8 @@ class NodeProcess(Actor):
     @contextlib.contextmanager
     def _open_job_channel(self) -> Iterator[tuple[int, int]]:
         """Yields the worker's descriptors."""
-        from actors.jobs.channel import StepMarker, create_marker_file  # Most programs have no processes.
-        from actors.jobs.ledger import ProcessLedger
+        from actors.processes.channel import StepMarker, create_marker_file  # Most programs have no processes.
+        from actors.processes.ledger import ProcessLedger
 
         parent_socket, child_socket = socket.socketpair()
         with child_socket, open(create_marker_file(), "rb") as marker_file:

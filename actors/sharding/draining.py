@@ -15,9 +15,9 @@ import asyncio
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
-from actors._core.call import read_call
 from actors._core.cell import Cell, State
 from actors._core.drain import has_work, walk_subtree
+from actors.call import read_call
 from actors.codec import Frame, UrgentFrame
 from actors.ref import DEFAULT_ASK_SECONDS, Ref
 from actors.streamed.slot import read_open_timeout

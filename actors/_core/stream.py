@@ -14,15 +14,15 @@ from collections import OrderedDict, deque
 from typing import TYPE_CHECKING, Any, cast
 
 from actors._core import current
-from actors._core.call import PLAIN
 from actors._core.owned import start_background
+from actors.call import PLAIN
 from actors.encoding.report import Report
 from actors.errors import AskTimeout, MailboxFull, Refused
 from actors.exit import MISSING
 from actors.mailbox import Overflow, Policy
 from actors.message import Ask, Message, Tell
 from actors.ref import Down, Ref
-from actors.remoting.errors import FrameTooLarge
+from actors.remote_errors import FrameTooLarge
 from actors.trace import Trace
 
 if TYPE_CHECKING:

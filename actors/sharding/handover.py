@@ -18,13 +18,13 @@ from actors._core.cell import Cell, Instance, State
 from actors._core.drain import POLL_SECONDS, has_work, walk_subtree
 from actors._core.keyed import KeyedRestartManager
 from actors.log import log
-from actors.remoting.keys.sharing import get_keyed_path
+from actors.remoting.sharing import get_keyed_path
 
 if TYPE_CHECKING:
     from actors.codec import Frame
-    from actors.durable.claims import Claims
-    from actors.remoting.keys.draining import DrainingKey
     from actors.remoting.remoting import Remoting
+    from actors.sharding.claims import Claims
+    from actors.sharding.draining import DrainingKey
 
 FINISH_SECONDS = 2.0
 """How long the ``later`` replies and the children of a key may delay its move, and thereby its queued messages."""
@@ -105,7 +105,7 @@ class Handover:
 
     def _track_key(self, cell: Cell) -> DrainingKey:
         if cell not in self._draining:
-            from actors.remoting.keys.draining import DrainingKey  # needed only with a shared store
+            from actors.sharding.draining import DrainingKey  # needed only with a shared store
 
             self._draining[cell] = DrainingKey(cell)
         return self._draining[cell]

@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING, Any
 from actors._core.lifecycle import wait_until_done
 from actors.errors import ActorError
 from actors.log import log
+from actors.remote_errors import PeerRefused, Unreachable
 from actors.remoting.dialer import dial
-from actors.remoting.errors import PeerRefused, Unreachable
 from actors.remoting.security import Security, tls_context
 
 if TYPE_CHECKING:
-    from actors.durable.addresses import NodeAddresses
     from actors.durable.store import Holder
     from actors.remoting.peer import Peer
     from actors.remoting.remoting import Remoting
+    from actors.sharding.addresses import NodeAddresses
 
 CONNECT_SECONDS = 3.0
 RETRY_SECONDS = 1.0

@@ -17,14 +17,14 @@ from typing import Any
 
 import msgspec
 
+from actors._core.factories import find_factory
 from actors.jobs.monitor import JobMonitor
-from actors.jobs.processes import ProcessTree
-from actors.remoting.factories import find_factory
-from actors.remoting.placement import SPAWNER, Spawner
-from actors.remoting.process import START_SECONDS, WorkerSettings
+from actors.processes.placement import SPAWNER, Spawner
+from actors.processes.process import START_SECONDS, WorkerSettings
+from actors.processes.tree import ProcessTree
+from actors.processes.worker_logs import ParentHandler
+from actors.processes.worker_probe import answer_probes
 from actors.remoting.security import Secret
-from actors.remoting.worker_logs import ParentHandler
-from actors.remoting.worker_probe import answer_probes
 from actors.system import System
 
 ORPHANED = 82
@@ -50,7 +50,7 @@ async def run_worker_node(settings: WorkerSettings, monitor: JobMonitor | None) 
             answer_probes(settings.probe_descriptor, system)
         if settings.store:
             from actors.durable.journal import Journal  # needed only with a store
-            from actors.durable.parent import ParentStore
+            from actors.processes.parent_store import ParentStore
 
             system.journal = Journal(ParentStore(system.ref(settings.store, settings.parent)), system.loops)
             system.journal.parent_change_bytes = settings.max_change_bytes or math.inf

@@ -9,7 +9,7 @@ from actors.actor import Actor
 from actors.context import Context
 from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
-from actors.remoting.placement import Placed
+from actors.processes.placement import Placed
 from actors.supervision import DynamicSupervisor, Keyed, Supervisor
 
 if TYPE_CHECKING:
