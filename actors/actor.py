@@ -23,10 +23,6 @@ class Actor:
     """How long an actor with ``Durable`` fields keeps the reply to an ask with an ID, on the wall clock."""
     _relays_frames = False
     """Whether the actor stands in for one on another node, and forwards all messages there."""
-    _starts = False
-    """Whether the class defines ``start``; if not, the call is skipped. Set when a system first creates an instance."""
-    _keeps_hook_task = False
-    """Whether the class defines both ``start`` and ``stop``, which then run in one task. Set like ``_starts``."""
 
     async def start(self) -> None:
         """Called once, before the first message is handled. It runs in the same task as ``stop``."""

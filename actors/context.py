@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Unpack, cast, overload
 from actors._core import current, lifecycle
 from actors._core.abandon import Abandonable
 from actors._core.cell import State
+from actors._core.interceptors import Intercepted, Saver
 from actors._core.links import link, unlink
 from actors._core.owned import ELSEWHERE, Later, call_when_asker_leaves, start_background
 from actors._core.stream import CAPACITY, CREDIT, Stream
@@ -31,8 +32,6 @@ from actors.trace import Trace
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
-    from actors.durable.saver import StateSaver
-    from actors.jobs.handler import JobHandler
     from actors.supervision import Args, ChildOptions, M, Params, Receives, Tree
     from actors.system import System
 
@@ -41,18 +40,14 @@ STASH_CAPACITY = 1024
 """Capacity of the stash: that of a default mailbox."""
 
 
-class Context:
+class Context(Intercepted):
     """An actor's interface to the system. Each instance gets its own; it is useless after the instance has ended."""
 
-    __slots__ = ("_cell", "_has_logged_limit", "_job_handler", "_saver", "_system", "_topic_store")
-
-    _saver: StateSaver
-    _topic_store: object  # only in a topic that has loaded its stored subscriptions
-    _has_logged_limit: bool  # only after the actor has reached its limit of open streams
-    _job_handler: JobHandler  # only in the worker of a pool
+    __slots__ = ("_system",)
 
     def __init__(self, cell: Cell) -> None:
         self._cell = cell
+        self._interceptors = ()
         self._system: System = cell.system  # type: ignore[assignment]
 
     @property
@@ -279,8 +274,8 @@ class Context:
         if frame is None:
             return None
         correlation, deadline, _ = read_call(frame[1])
-        if hasattr(self, "_job_handler"):
-            deadline = min(deadline, self._job_handler.deadline)
+        for interceptor in self._interceptors:
+            deadline = min(deadline, interceptor.deadline)
         return deadline if correlation else None
 
     async def blocking[T](self, function: Callable[..., T], *args: Any) -> T:
@@ -324,8 +319,8 @@ class Context:
         cell.stash.append(frame)
         if isinstance(frame[1], TickCall):
             frame[1].timer._unsettle()
-        elif hasattr(self, "_saver"):
-            self._saver.has_stashed = True
+        elif (saver := self._find_saver()) is not None:
+            saver.has_stashed = True
         return ELSEWHERE
 
     def _require_current_frame(self, purpose: str) -> Frame:
@@ -348,13 +343,7 @@ class Context:
 
     def become(self, receive: Callable[[Any], Awaitable[Any]]) -> None:
         """Replace the message handler by ``receive`` until the instance ends or calls ``become`` again."""
-        saver = getattr(self, "_saver", None)
-        if saver is not None:
-            saver.handler = receive
-        elif hasattr(self, "_job_handler"):
-            self._job_handler.handler = receive
-        else:
-            self._cell.receive = receive
+        self._cell.handler, self._cell.receive = receive, self._intercept(receive)
         self._cell.routes = self._system.codec.routes
 
     async def commit(self) -> None:
@@ -389,7 +378,7 @@ class Context:
     def progress(self, value: Any) -> None:
         """In a worker of ``Jobs``: report how far the current job is, as a number, a text or another value."""
         assert self._cell.parent is not None, "only the root has no parent"
-        if not (hasattr(self, "_job_handler") and self._job_handler.send_progress(value)):
+        if not any(interceptor.send_progress(value) for interceptor in self._interceptors):
             self._cell.parent.ref.tell_nowait(Progress(self.path, value))
 
     def erase(self) -> None:
@@ -397,10 +386,10 @@ class Context:
         self._require_saver().erase()
         self.stop()
 
-    def _require_saver(self) -> StateSaver:
-        if not hasattr(self, "_saver"):
+    def _require_saver(self) -> Saver:
+        if (saver := self._find_saver()) is None:
             raise RuntimeError(f"expected {self.path} to have Durable fields")
-        return self._saver
+        return saver
 
     def stop(self) -> None:
         """End this actor normally after the current handler."""

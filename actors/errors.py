@@ -182,3 +182,11 @@ class SystemClosed(ActorError):
 
     def __str__(self) -> str:
         return f"the system {self.name!r} is not running{self._hint}"
+
+
+def find_refusal(error: BaseException | None) -> Refused | MailboxFull | None:
+    """``error`` if it refuses a message, or the first exception of a group that holds only refusals."""
+    if isinstance(error, ExceptionGroup):
+        refusals = list(map(find_refusal, error.exceptions))
+        return None if any(refusal is None for refusal in refusals) else refusals[0]
+    return error if isinstance(error, Refused | MailboxFull) else None

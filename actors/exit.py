@@ -31,9 +31,11 @@ MAX_ERROR_CHARACTERS = 2000
 
 
 def describe_error(error: BaseException) -> str:
-    """The class and the text of an exception."""
+    """The class and the text of an exception; for a group, also those of its exceptions."""
     try:
         text = str(error)
+        if isinstance(error, BaseExceptionGroup):
+            text += f": {'; '.join(dict.fromkeys(map(describe_error, error.exceptions)))}"
     except Exception as format_error:
         text = f"its text cannot be made: {type(format_error).__name__}"
     return f"{type(error).__name__}: {text}"[:MAX_ERROR_CHARACTERS]

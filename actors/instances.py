@@ -1,14 +1,22 @@
-"""Creates actor instances from their specs, including those of supervisors."""
+"""Creates actor instances from their specs, including those of supervisors, and attaches their features.
 
+The modules of a feature are imported when an actor first needs them.
+"""
+
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from actors._core.accepted import find_accepted_types
+from actors._core.interceptors import Handler
 from actors._core.keyed import KeyedRestartManager
+from actors._core.owned import start_background
 from actors._core.restart_manager import RestartManager
+from actors._core.slips import EVENT_SIGNATURES, SIGNATURES, warn_about_signatures
 from actors.actor import Actor
 from actors.context import Context
 from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
+from actors.message import STREAM_MARK
 from actors.processes.placement import Placed
 from actors.supervision import DynamicSupervisor, Keyed, Supervisor
 
@@ -54,11 +62,26 @@ def _attach_restart_manager(cell: Cell, spec: Supervisor | DynamicSupervisor | K
         case DynamicSupervisor():
             RestartManager(cell, intensity=spec.intensity, shared=True)
         case Keyed():
-            KeyedRestartManager(cell, spec).start_waking_keys()
+            _attach_keys(cell, spec)
+
+
+def _attach_keys(cell: Cell, spec: Keyed) -> None:
+    """With a store, keys with unfinished work start without a message."""
+    system: Any = cell.system
+    if system.journal is None:
+        KeyedRestartManager(cell, spec, None)
+        return
+    from actors.durable.key_listing import has_stored_key
+    from actors.durable.wakeups import wake_marked_keys
+
+    manager = KeyedRestartManager(cell, spec, partial(has_stored_key, cell))
+    waking = start_background(cell, wake_marked_keys(cell, manager.wake_key), "wake keys")
+    if system.sharding is not None:
+        system.sharding.announce_keyed(cell, waking)
 
 
 def create_instance(cell: Cell) -> Actor:
-    """Create the next instance of ``cell``'s actor and its context."""
+    """Create the next instance of ``cell``'s actor, with its context and interceptors."""
     spec = cell.spec
     factory: Any = spec.factory
     actor: Any
@@ -79,13 +102,35 @@ def create_instance(cell: Cell) -> Actor:
     try:
         cell.routes = codec.tables[cls]
     except KeyError:
-        from actors.durable.hooks import (
-            prepare_actor_class,  # Imported here, so that ``import actors`` does not load it.
-        )
-
-        if "_keeps_hook_task" not in vars(cls):  # The hooks that durable fields add need no task.
-            cls._keeps_hook_task = cls.start is not Actor.start and cls.stop is not Actor.stop
-        prepare_actor_class(cls, Actor)
-        cls._starts = cls.start is not Actor.start
+        if "_durable" not in vars(cls):
+            _examine_class(cls)
         cell.routes = codec.add_table(cls, find_accepted_types(cls, Actor))
+    cell.actor, cell.handler = actor, actor.receive
+    cell.receive = cell.handler
+    if cls._durable is not None:
+        from actors.durable.saver import StateSaver
+
+        actor.context._attach(StateSaver(cell, actor, cls._durable))
     return actor  # type: ignore[no-any-return]
+
+
+def _examine_class(cls: Any) -> None:
+    from actors.durable.fields import find_durable_fields
+    from actors.durable.lookalikes import refuse_lookalikes
+
+    fields = find_durable_fields(cls, Actor)
+    warn_about_signatures(cls, SIGNATURES)
+    if fields is not None and fields.events is not None:
+        warn_about_signatures(cls, EVENT_SIGNATURES)
+    refuse_lookalikes(cls, Actor, fields.types if fields else ())
+    cls._durable = fields
+
+
+def build_marked_handler(cell: Cell, mark: str, ask_id: str) -> Handler:
+    if mark == STREAM_MARK:
+        from actors.streamed.producer import receive_streamed
+
+        return partial(receive_streamed, cell)
+    from actors.durable.once import receive_once
+
+    return partial(receive_once, cell, ask_id)

@@ -182,7 +182,7 @@ class Ref(Address, Generic[P]):
             if in_handler:
                 sender.asking, sender.asked = cell, correlation  # type: ignore[union-attr]
                 if cell is not None and (chain_end is not cell or cell.task_asks):
-                    system._follow_ask(sender, cell)  # type: ignore[arg-type]
+                    system._chase_ask(sender, correlation, cell)  # type: ignore[arg-type]
             elif sender is not None and sender.worker is not None:
                 in_task = system._track_task_ask(sender, correlation, cell)
             if idle and system.workers.run(cell):  # type: ignore[arg-type]
@@ -209,9 +209,7 @@ class Ref(Address, Generic[P]):
         ``timeout`` limits the wait until the handler has returned its iterator, but not the wait for an item. Leaving
         the block closes that iterator. Entering the block and iterating raise what ``ask`` raises.
         """
-        from actors.streamed.reader import StreamReader  # needed only here
-
-        return StreamReader[R](self, message, timeout, urgent=urgent)
+        return self._system._create_stream_reader(self, message, timeout, urgent=urgent)  # type: ignore[no-any-return]
 
     def _describe_sender(self) -> tuple[str | None, Trace | None]:
         """The path of the calling actor, if any, and the trace for its message."""

@@ -32,9 +32,10 @@ from actors.clock import Clock
 from actors.codec import Frame
 from actors.errors import Escalated, NameTaken, StartFailed, StoreFailed, SystemClosed
 from actors.exit import CRASHED, KILLED, Exit
-from actors.instances import Root, create_instance
+from actors.instances import Root, build_marked_handler, create_instance
 from actors.processes.placement import Placed
 from actors.processes.process import NodeProcess
+from actors.processes.timing import JobLedger
 from actors.ref import Ref
 from actors.remoting import chase
 from actors.remoting.dialer import BACKOFF, CONNECT_SECONDS, Dialer, connect
@@ -51,7 +52,12 @@ from actors.trace import Trace
 if TYPE_CHECKING:
     import signal
 
+    from actors._core.interceptors import Handler
+    from actors.durable.journal import Journal
+    from actors.durable.storage import Storage
     from actors.durable.store import SharedStore, Store
+    from actors.sharding.claims import Claims
+    from actors.sharding.extension import Sharding
     from actors.supervision import Args, ChildOptions, M, Params, Receives, Tree
     from actors.threaded.system import BlockingSystem
 
@@ -113,6 +119,9 @@ class System(Runtime):
             raise ValueError(f"drain_seconds: expected 0 or more, found {drain_seconds!r}")
         super().__init__(check_node_name(name), seed, tap)
         self.remoting = Remoting(self, network or SocketNetwork(), limits or Limits())
+        self.extensions = [self.remoting]
+        self.storage: Storage | None = None
+        self.sharding: Sharding | None = None
         self.names = Names(self)
         self.groups = Groups(self)
         self._intensity = intensity or Intensity()
@@ -143,16 +152,17 @@ class System(Runtime):
         self.asks.withdraw = self.remoting.withdraw_ask
         self.spans = configured_spans() if self._spans_option == "configured" else self._spans_option
         if self._store is not None:
-            await self._open_store(self._store)
+            self._attach_store(self._store)
+        for extension in self.extensions:
+            await extension.start()
+        self._job_ledger = JobLedger(self.clock)
         self.workers = Workers(self)
         self._threads = anyio.CapacityLimiter(MAX_THREADS)
         self.root = Cell(self, None, "", "", ChildSpec(Root))
         await lifecycle.start(self.root)
         RestartManager(self.root, intensity=self._intensity)
-        self._shutdown = Shutdown(self.root, self.workers, self.remoting, self._stop_seconds)
+        self._shutdown = Shutdown(self.root, self.workers, self._stop_seconds)
         self._running = self.dead_letters.logging = True
-        if self.claims is not None:
-            self.claims.start()
         RUNNING.add(self)
         self._block_task = asyncio.current_task()
         return self
@@ -207,25 +217,31 @@ class System(Runtime):
         RUNNING.discard(self)
         self._running = self.dead_letters.logging = False
 
-    async def _open_store(self, store: str | Path | Store | SharedStore) -> None:
-        from actors.durable.journal import Journal  # Imported late: programs without a store do not need it.
+    def _attach_store(self, store: str | Path | Store | SharedStore) -> None:
+        from actors.durable.storage import Storage  # Imported late: programs without a store do not need it.
 
         if isinstance(store, str | Path):
             from actors.durable.sqlite import SqliteStore
 
             store = self._store = SqliteStore(store)
         if hasattr(store, "session"):
-            from actors.durable.stranded import looks_random
-            from actors.sharding.claims import Claims
+            from actors.sharding.extension import Sharding
 
             session = store.session(self.name)
-            journal = Journal(session, self.loops)
-            journal.doubtful_name = self.name if looks_random(self.name) and not self._has_stable_name else ""
-            self.claims = Claims(self, session, journal, lambda: self.remoting.public)
+            self.storage = Storage(self, session, has_stable_name=self._has_stable_name)
+            self.placement = self.sharding = Sharding(self.remoting, self.storage, session)
+            self.extensions = [self.remoting, self.storage, self.sharding, self.sharding.handover]
         else:
-            journal = Journal(store, self.loops)
-        await journal.open()
-        self.journal = journal
+            self.storage = Storage(self, store, has_stable_name=self._has_stable_name)
+            self.extensions = [self.remoting, self.storage]
+
+    @property
+    def journal(self) -> Journal | None:
+        return None if self.storage is None else self.storage.journal
+
+    @property
+    def claims(self) -> Claims | None:
+        return None if self.sharding is None else self.sharding.claims
 
     async def back_up(self, path: str | Path) -> None:
         """Write a consistent copy of the SQLite store to the file ``path``, with every change acknowledged so far.
@@ -255,11 +271,6 @@ class System(Runtime):
             raise ValueError(f"expected a Keyed actor of this system, found {keyed!r}")
         return await list_stored_keys(cell, after, limit)
 
-    async def _has_stored_key(self, keyed: Cell, name: str) -> bool:
-        from actors.durable.key_listing import has_stored_key
-
-        return await has_stored_key(keyed, name)
-
     # Other nodes
 
     async def listen(self, address: str, security: Security, *, public: str | None = None) -> str:
@@ -269,12 +280,8 @@ class System(Runtime):
         listening address, for example with ``0.0.0.0``. Raises ``OSError`` if the address is not available.
         """
         address = await self.remoting.listen(address, security, public)
-        if self.claims is not None and self.remoting.connector is None:
-            from actors.sharding.connector import Connector  # needed only with a shared store
-
-            self.remoting.connector = Connector(self.remoting, self.claims.addresses)
-            with contextlib.suppress(StoreFailed):  # The next renewal of the lease announces the address again.
-                await self.claims.addresses.find(self.name)
+        if self.sharding is not None:
+            await self.sharding.announce_address()
         return address
 
     async def connect(
@@ -427,9 +434,6 @@ class System(Runtime):
         cell = self.cells.get(path)
         return cell.ref if cell is not None else Ref(self, path)
 
-    def _follow_ask(self, asker: Cell, target: Cell) -> None:
-        self._chase_ask(asker, asker.asked, target)
-
     def _chase_ask(self, asker: Cell, correlation: int, target: Cell) -> None:
         chase.start_chase(self, self.remoting, self.name, correlation, asker.path, target)
 
@@ -497,18 +501,20 @@ class System(Runtime):
     def _create_instance(self, cell: Cell) -> Actor:
         return create_instance(cell)
 
+    def _build_marked_handler(self, cell: Cell, mark: str, ask_id: str) -> Handler:
+        return build_marked_handler(cell, mark, ask_id)
+
+    def _create_stream_reader(self, ref: Ref[Any], message: Any, timeout: float | None, *, urgent: bool) -> Any:
+        from actors.streamed.reader import StreamReader  # needed only here
+
+        return StreamReader(ref, message, timeout, urgent=urgent)
+
     def _create_keyed_cell(self, path: str) -> Cell | None:
         parent_path, _, name = path.rpartition("/")
         parent = self.cells.get(parent_path)
         if parent is None or not name or not isinstance(parent.restart_manager, KeyedRestartManager):
             return None
         return parent.restart_manager.create(name)
-
-    async def _choose_host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
-        assert self.claims is not None, "only called with a shared store"
-        from actors.sharding.key_proxy import choose_host  # needed only here
-
-        return await choose_host(self.remoting, self.claims, cell, spec)
 
     def _handle_giving_up(self, cell: Cell, exit_: Exit) -> None:
         watched = any(watcher is not self.names for watcher in cell.watchers or ())
@@ -531,16 +537,6 @@ class System(Runtime):
         if not self._is_block_cancelled:
             self._is_block_cancelled = True
             task.cancel()
-
-    def _announce_keyed(self, path: str, is_running: bool) -> None:
-        assert self.claims is not None, "only the keys of a shared store are announced"
-        (self.claims.keyed_paths.add if is_running else self.claims.keyed_paths.discard)(path)
-        for peer in self.remoting.peers.values():
-            peer.sharing.announce_keyed(path, is_running)
-
-    async def _connect_to(self, node: str) -> bool:
-        connector = self.remoting.connector
-        return connector is not None and await connector.connect(node) is not None
 
     def _on_actor_stopping(self, cell: Cell) -> None:
         self.groups._leave_all(cell.ref)

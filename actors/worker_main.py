@@ -33,7 +33,7 @@ NEVER_CONNECTED = 83
 PARENT_POLL_SECONDS = 1.0
 
 
-async def run_worker_node(settings: WorkerSettings, monitor: JobMonitor | None) -> int:
+async def run_worker_node(settings: WorkerSettings, monitor: JobMonitor) -> int:
     async with System(settings.name, limits=settings.limits) as system:
         parent_socket = socket.socket(fileno=settings.descriptor)
         leading_args: asyncio.Future[tuple[Any, ...]] = system.loop.create_future()
@@ -46,13 +46,12 @@ async def run_worker_node(settings: WorkerSettings, monitor: JobMonitor | None) 
         system.remoting.gateway = peer
         if settings.tolerates_silence:
             peer.connection.session.silence_seconds = math.inf
-        if settings.probe_descriptor is not None:
-            answer_probes(settings.probe_descriptor, system)
+        answer_probes(settings.probe_descriptor, system)
         if settings.store:
-            from actors.durable.journal import Journal  # needed only with a store
-            from actors.processes.parent_store import ParentStore
+            from actors.processes.parent_store import ParentStore  # needed only with a store
 
-            system.journal = Journal(ParentStore(system.ref(settings.store, settings.parent)), system.loops)
+            system._attach_store(ParentStore(system.ref(settings.store, settings.parent)))
+            assert system.journal is not None
             system.journal.parent_change_bytes = settings.max_change_bytes or math.inf
         if settings.setup is None:
             leading_args.set_result(())
@@ -62,12 +61,11 @@ async def run_worker_node(settings: WorkerSettings, monitor: JobMonitor | None) 
         if isinstance(logging.lastResort, ParentHandler):
             logging.root.addHandler(logging.lastResort)
         await peer.connection.ended
-    if monitor is not None:
-        await monitor.wait_for_programs()
+    await monitor.wait_for_programs()
     return 0
 
 
-def end_with_parent(monitor: JobMonitor | None) -> None:
+def end_with_parent(monitor: JobMonitor) -> None:
     """Exit when the parent has ended, from a thread, since the event loop may be blocked."""
     parent_id = os.getppid()
 
@@ -75,7 +73,7 @@ def end_with_parent(monitor: JobMonitor | None) -> None:
         while os.getppid() == parent_id:
             if select.select([0], [], [], PARENT_POLL_SECONDS)[0] and not os.read(0, 4096):
                 break
-        if monitor is not None and (monitor.jobs.running or monitor.jobs.cleanups):
+        if monitor.jobs.running or monitor.jobs.cleanups:
             ProcessTree(os.getpid()).kill()
         os._exit(ORPHANED)
 
@@ -92,12 +90,11 @@ def read_settings() -> WorkerSettings:
 
 def main() -> int:
     settings = read_settings()
-    monitor = None if settings.job_descriptors is None else JobMonitor(*settings.job_descriptors)
+    monitor = JobMonitor(*settings.job_descriptors)
     end_with_parent(monitor)
-    if settings.log_descriptor is not None:
-        # The root logger gets the handler only after ``setup``, whose ``logging.basicConfig`` would else do nothing.
-        logging.lastResort = handler = ParentHandler(settings.log_descriptor, settings.name)
-        handler.follow_levels()
+    # The root logger gets the handler only after ``setup``, whose ``logging.basicConfig`` would else do nothing.
+    logging.lastResort = handler = ParentHandler(settings.log_descriptor, settings.name)
+    handler.follow_levels()
     factory = None
     if settings.loop == "uvloop":
         import uvloop

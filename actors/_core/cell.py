@@ -25,6 +25,8 @@ from actors.supervision import ChildSpec
 from actors.trace import Trace
 
 if TYPE_CHECKING:
+    from actors._core.hook_task import HookTask
+    from actors._core.interceptors import Handler, Intercepted
     from actors._core.runtime import Runtime
     from actors._core.task_asks import TaskAsks
 
@@ -78,9 +80,10 @@ class Instance(Protocol):
     async def stop(self, exit: Exit) -> None: ...
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None: ...
 
-    _starts: bool
-    _keeps_hook_task: bool
     _relays_frames: bool
+
+    @property
+    def context(self) -> Intercepted: ...
 
     def _overrides_hook(self, hook: str) -> bool: ...
 
@@ -106,7 +109,6 @@ class Cell:
         "asking",
         "box",
         "busy",
-        "cancelled",
         "closed",
         "crashes",
         "dead",
@@ -114,6 +116,7 @@ class Cell:
         "exit",
         "frame",
         "handled",
+        "handler",
         "handler_ended",
         "has_generated_name",
         "hook_task",
@@ -184,13 +187,13 @@ class Cell:
         self.paused_on: Ref[Any] | None = None  # the actor that this actor waits for while paused, see ``pause``
         self.asked = 0  # the correlation ID of the ask that the handler waits for
         self.task_asks: TaskAsks | None = None  # the asks that other tasks made while a handler ran
-        self.cancelled = False  # by the library
         # The instance and what it owns, written by the modules that manage them
         self.actor: Instance | None = None
-        self.receive: Callable[[Any], Any] = _receive_without_instance
+        self.handler: Handler = _receive_without_instance  # the instance's ``receive``, or that of ``become``
+        self.receive: Handler = _receive_without_instance  # ``handler`` inside the instance's interceptors
         self.routes: Routes  # how to decode each message type that the instance accepts
         self.variables: Context  # the context variables of the instance
-        self.hook_task: asyncio.Task[None] | None = None  # a ``HookTask``
+        self.hook_task: HookTask | None = None
         self.restart_manager: ChildManager | None = None
         self.links: dict[Linked, None] | None = None
         self.tasks: dict[asyncio.Future[Any], bool] | None = None  # the value says whether a drain waits for the task
@@ -337,6 +340,10 @@ class Cell:
         self.unstash()
         return actor
 
+    def forget_handler(self) -> None:
+        """Drop the cell's last references to an instance that has ended."""
+        self.handler = self.receive = _receive_without_instance
+
     def cancel_timers(self) -> None:
         """End the timers of the instance, and remove their messages from its mailbox."""
         timers, self.timers, self.idle_timer = self.timers, None, None
@@ -386,7 +393,6 @@ class Cell:
     def cancel_handler(self) -> None:
         """Cancel the suspended handler. A handler that calls this itself continues and ends normally."""
         if self.worker is not None and self.worker is not asyncio.current_task():
-            self.cancelled = True
             self.worker.cancel()
 
     def begin_reply(self) -> None:

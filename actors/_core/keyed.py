@@ -1,7 +1,7 @@
 """An actor for each key: created by its first message, ended when it is idle, created again by the next message."""
 
 import zlib
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import Any
 from uuid import UUID
@@ -11,8 +11,8 @@ import msgspec
 from actors._core import lifecycle
 from actors._core.cell import Cell, State
 from actors._core.drain import count_handled_remotely, has_placed_actors, has_work_or_timers, walk_subtree
+from actors._core.extensions import Placement
 from actors._core.next_instance import NextInstanceWatch, Watches
-from actors._core.owned import start_background
 from actors._core.restart_manager import RestartManager
 from actors.encoding.annotations import find_class, read_first_parameter
 from actors.errors import ActorError, KeyRefused, StartFailed, StateUnreadable
@@ -32,13 +32,23 @@ MAX_LOGGED_PATH = 200
 
 
 class KeyedRestartManager(RestartManager):
-    """The children of a ``Keyed`` actor."""
+    """The children of a ``Keyed`` actor. ``is_stored`` tells whether a store has anything of the child with a name."""
 
-    __slots__ = ("_claims", "_idle_seconds", "_key_type", "_passes_key", "_template", "_watches", "successors")
+    __slots__ = (
+        "_idle_seconds",
+        "_is_stored",
+        "_key_type",
+        "_passes_key",
+        "_placement",
+        "_template",
+        "_watches",
+        "successors",
+    )
 
-    def __init__(self, cell: Cell, keyed: Keyed) -> None:
+    def __init__(self, cell: Cell, keyed: Keyed, is_stored: Callable[[str], Awaitable[bool]] | None) -> None:
         super().__init__(cell, intensity=keyed.intensity)
         self.stops_in_order = False
+        self._is_stored = is_stored
         self._idle_seconds = keyed.idle_seconds
         actor: Any = keyed.actor
         self._template = actor if isinstance(actor, ChildSpec) else child(actor)
@@ -47,8 +57,8 @@ class KeyedRestartManager(RestartManager):
         self._key_type: Any = annotated if annotated in (int, UUID) else str
         # Report wrong factory arguments now, not at the first message.
         self._template._check_arguments(*self._list_key_arguments("key"))
-        claims = cell.system.claims
-        self._claims = None if claims is None or claims.holds(cell) else claims  # set if other systems share the keys
+        placement = cell.system.placement
+        self._placement = None if placement is None or placement.holds(cell) else placement  # set if keys are shared
         self.successors: dict[str, Cell] = {}
         """By name: actors that start once the previous actor of their key has stopped."""
         self._watches: Watches = {}
@@ -65,18 +75,8 @@ class KeyedRestartManager(RestartManager):
         if watcher in self._watches.get(name, ()):
             self._watches[name][watcher].cancel()
 
-    def start_waking_keys(self) -> None:
-        """From now on, start the keys that have unfinished work in the store without waiting for a message."""
-        cell = self._cell
-        if cell.system.journal is not None:
-            from actors.durable.wakeups import wake_marked_keys  # needed only with a store
-
-            waking = start_background(cell, wake_marked_keys(cell, cell.system.journal, self._wake_key), "wake keys")
-            if self._claims is not None:
-                cell.system._announce_keyed(cell.path, True)
-                waking.add_done_callback(lambda _: cell.system._announce_keyed(cell.path, False))
-
-    def _wake_key(self, name: str) -> None:
+    def wake_key(self, name: str) -> None:
+        """Start the actor called ``name`` without a message."""
         if name not in self.children:
             self.create(name)
 
@@ -119,7 +119,7 @@ class KeyedRestartManager(RestartManager):
             f"the key {key[:MAX_LOGGED_PATH]!r} is not the usual text of its type {self._key_type.__name__}: {remedy}"
         )
         try:
-            if await cell.system._has_stored_key(self._cell, cell.name):
+            if self._is_stored is not None and await self._is_stored(cell.name):
                 return not self._should_skip_restart(cell)
         except ActorError as error:
             cause = str(error)
@@ -133,8 +133,8 @@ class KeyedRestartManager(RestartManager):
     def remove(self, cell: Cell) -> None:
         """Forget a dead child. Messages that came while it was being stopped go to the next actor of its key."""
         super().remove(cell)
-        if self._claims is not None:
-            self._claims.release(cell)
+        if self._placement is not None:
+            self._placement.release(cell)
         if cell.name in self.successors:
             self._start_successor(cell.name)
 
@@ -150,7 +150,7 @@ class KeyedRestartManager(RestartManager):
     async def _start_first_instance(self, cell: Cell) -> None:
         """Start an instance for the queued messages. This does not count as a restart."""
         is_admitted = self._key_type is str or await self._admit_key(cell)
-        if not is_admitted or (self._claims is not None and not await self._find_host(cell)):
+        if not is_admitted or (self._placement is not None and not await self._find_host(self._placement, cell)):
             self._get_restart_state(cell).task = None
             lifecycle.mark_dead(cell, Exit(SHUTDOWN))
             return
@@ -167,12 +167,12 @@ class KeyedRestartManager(RestartManager):
             self._get_restart_state(cell).task = None
             self._on_instance_started(cell)
 
-    async def _find_host(self, cell: Cell) -> bool:
+    async def _find_host(self, placement: Placement, cell: Cell) -> bool:
         """Decide whether the actor runs here or on another node. Returns False if the actor is no longer needed."""
         failure: ActorError | None = None
         while not self._should_skip_restart(cell):
             try:
-                spec = await cell.system._choose_host(cell, self._build_child_spec(cell.name))
+                spec = await placement.choose_host(cell, self._build_child_spec(cell.name))
             except KeyRefused as refusal:
                 log.warning("the store refuses a key", actor=cell.path[:MAX_LOGGED_PATH], error=str(refusal))
                 self._refuse_key(cell, f"its key is refused by {refusal}")
@@ -192,7 +192,7 @@ class KeyedRestartManager(RestartManager):
         return False
 
     async def _start_next_instance(self, cell: Cell, exit_: Exit) -> Exit | None:
-        if self._claims is not None and not await self._find_host(cell):
+        if self._placement is not None and not await self._find_host(self._placement, cell):
             return exit_
         failure = await super()._start_next_instance(cell, exit_)
         if failure is None:
@@ -233,7 +233,7 @@ class KeyedRestartManager(RestartManager):
 
         The proxy of an actor on another node gets no timeout: it ends when that actor ends.
         """
-        if self._claims is not None and not self._claims.holds(cell):
+        if self._placement is not None and not self._placement.holds(cell):
             return
         if self._idle_seconds is not None and cell.idle_timer is None and cell.state is State.RUNNING:
             cell.idle_timer = IdleTimeout(cell, self._idle_seconds, _end_if_idle)

@@ -8,10 +8,9 @@ import anyio
 
 from actors._core import current
 from actors._core.cell import Cell, Instance, State
+from actors._core.hook_task import HookTask
 from actors._core.owned import get_task_name
 from actors._core.slips import describe_hook_error
-from actors._core.tasks.hook_task import HookTask, StartResult, begin_start, create_hook_task
-from actors._core.variables import run_in_context
 from actors.call import read_call
 from actors.errors import StartFailed
 from actors.exit import CRASHED, KILLED, SHUTDOWN, SYSTEM_STOPS, Exit, describe_error
@@ -32,13 +31,9 @@ async def start(cell: Cell) -> None:
     variables = cell.variables = cell.system.context.copy()
     try:
         actor = variables.run(_create_instance, cell)
-        if actor._starts:
+        if actor.context._needs_hook(actor, "start"):
             cell.trace = current.cause.get()
-            if actor._keeps_hook_task:
-                if (suspended := begin_start(cell, actor)) is not None:
-                    await _wait_for_start_hook(cell, suspended)
-            else:
-                await run_in_context(variables, actor.start())
+            await _run_start_hook(cell, actor)
         early_exit = cell.exit
         if early_exit is not None:
             raise RuntimeError(f"it ended while it started: {early_exit.reason} {early_exit.error}")
@@ -61,22 +56,24 @@ async def start(cell: Cell) -> None:
 
 def _create_instance(cell: Cell) -> Instance:
     current.actor.set(cell)
-    actor = cell.actor = cell.system._create_instance(cell)
-    cell.receive = actor.receive
-    return actor
+    return cell.system._create_instance(cell)
 
 
-async def _wait_for_start_hook(cell: Cell, result: StartResult) -> None:
-    """Wait for a ``start`` that runs in the hook task. Cancelling the caller cancels ``start``."""
-    caller = asyncio.current_task()
+async def _run_start_hook(cell: Cell, actor: Instance) -> None:
+    """Run ``start`` in the hook task. Cancelling the caller cancels ``start``."""
+    caller, hooks = cell.worker, HookTask(cell, actor)
+    cell.hook_task = hooks
     try:
-        error = await result
+        if (suspended := hooks.begin_start()) is not None:
+            await suspended
     finally:
-        if cell.worker is result.task:
+        if cell.worker is hooks.task:
             cell.worker = caller
-    if error is not None:
-        raise error
-    if cell.exit is not None and not result.ended_in_start and cell.state is State.STARTING and not cell.stop_ordered:
+        if cell.hook_task is hooks and hooks.task.done() and hooks.stop_deadline is None:
+            cell.hook_task = None
+    if hooks.start_error is not None:
+        raise hooks.start_error
+    if cell.exit is not None and not hooks.ended_in_start and cell.state is State.STARTING and not cell.stop_ordered:
         # A task of the actor ran before the caller resumed, and ended the actor. The start has succeeded all the same.
         cell.system.loop.call_soon(cell.end, cell.exit)
         cell.exit = None
@@ -91,13 +88,15 @@ async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
     if cell.restart_manager is not None:
         await cell.restart_manager.stop_children()
     actor = cell.release_instance()
-    if actor is not None and actor._overrides_hook("stop"):
-        hook_task = cell.hook_task
-        if not isinstance(hook_task, HookTask) or hook_task.done():
-            hook_task = create_hook_task(cell, actor)
-        hook_task.request_stop(exit_, cell.system.clock.monotonic() + cell.spec.stop_seconds)
-    if isinstance(cell.hook_task, HookTask):
-        await _wait_for_stop_hook(cell, cell.hook_task)
+    if actor is not None and actor.context._needs_hook(actor, "stop"):
+        deadline = cell.system.clock.monotonic() + cell.spec.stop_seconds
+        if cell.hook_task is not None and not cell.hook_task.task.done():
+            cell.hook_task.request_stop(exit_, deadline)
+        else:
+            cell.hook_task = HookTask(cell, actor)
+            cell.hook_task.begin_stop(exit_, deadline)
+    if cell.hook_task is not None and cell.hook_task.stop_deadline is not None:
+        await _wait_for_stop_hook(cell, cell.hook_task, cell.hook_task.stop_deadline)
     await _cancel_tasks(cell)  # Tasks started by the stop hook.
     cell.cancel_timers()
     cell.forget_tasks()
@@ -139,13 +138,13 @@ def mark_dead(cell: Cell, exit_: Exit) -> None:
     cell.become_dead(exit_)
     system = cell.system
     system.forget(cell)
-    if isinstance(cell.hook_task, HookTask):
+    if cell.hook_task is not None:
         cell.hook_task.abort()
     for frame in cell.box.drain():
         if cell.start_failed and not cell.stop_ordered and (correlation := read_call(frame[1])[0]):
             system.answer_down(correlation, cell, exit_)
         system.dead_letters.publish(cell.path, frame, "stopped")
-    cell.notify_watchers(exit_ if system.claims is None else _describe_exit_of_shared_key(cell, exit_), False)
+    cell.notify_watchers(exit_ if system.placement is None else _describe_exit_of_shared_key(cell, exit_), False)
     for watched in list(cell.watched or ()):
         cell.stop_watching(watched)
     if cell.parent is not None and cell.parent.restart_manager is not None:
@@ -176,15 +175,15 @@ def abort(cell: Cell) -> list[asyncio.Future[Any]]:
     cell.unstash()
     mark_dead(cell, Exit(KILLED, "its system did not stop in time"))
     if cell.hook_task is not None:
-        tasks.append(cell.hook_task)
+        tasks.append(cell.hook_task.task)
     return tasks + [task for task in cell.tasks or () if task is not asyncio.current_task() and task.cancel()]
 
 
 def has_unfinished_stop_hook(cell: Cell) -> bool:
     """Whether the instance has a ``stop`` hook that runs or has yet to be called."""
     if cell.actor is not None:
-        return cell.actor._overrides_hook("stop")
-    return isinstance(cell.hook_task, HookTask) and not cell.hook_task.done()
+        return cell.actor.context._needs_hook(cell.actor, "stop")
+    return cell.hook_task is not None and not cell.hook_task.task.done()
 
 
 async def _end_handler(cell: Cell) -> None:
@@ -213,11 +212,10 @@ async def _cancel_tasks(cell: Cell) -> None:
         log.error("tasks ignore their cancellation and are abandoned", actor=cell.path, tasks=names)
 
 
-async def _wait_for_stop_hook(cell: Cell, task: HookTask) -> None:
+async def _wait_for_stop_hook(cell: Cell, hooks: HookTask, deadline: float) -> None:
     """Wait for ``stop`` and cancel it at its deadline. If the caller is cancelled, ``stop`` continues."""
-    clock = cell.system.clock
-    assert task.stop_deadline is not None, "an instance with a hook task has a stop hook"
-    if not await wait_until_done(clock, max(0.0, task.stop_deadline - clock.monotonic()), [task]):
+    clock, task = cell.system.clock, hooks.task
+    if not await wait_until_done(clock, max(0.0, deadline - clock.monotonic()), [task]):
         log.error(
             "stop took too long and is cancelled",
             actor=cell.path,
@@ -226,7 +224,7 @@ async def _wait_for_stop_hook(cell: Cell, task: HookTask) -> None:
         )
         task.cancel()
         await wait_until_done(clock, CANCEL_GRACE_SECONDS, [task])
-    if cell.hook_task is task:
+    if cell.hook_task is hooks:
         cell.hook_task = None
     if task.done() and not task.cancelled() and (error := task.exception()) is not None:
         log.error("stop crashed", actor=cell.path, error=describe_hook_error(error, "stop"), exc_info=error)

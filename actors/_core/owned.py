@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Any
 
 from actors._core import current
 from actors._core.asks import OK
-from actors._core.tasks.support import schedule_task
+from actors._core.scheduling import schedule_task
 from actors.call import read_call
 from actors.codec import Frame
-from actors.errors import AskCycle, Refused
+from actors.errors import AskCycle, Refused, find_refusal
 from actors.exit import CRASHED, KILLED, Exit, describe_error
 from actors.log import log
 from actors.trace import Trace
@@ -153,8 +153,8 @@ def _send_later_reply(cell: Cell, correlation: int, frame: Frame, task: asyncio.
         body = b"" if error is not None else codec.encode_reply(codec.find_message_type(frame), task.result())
     except TypeError as unpackable:
         error = unpackable
-    if isinstance(error, Refused):
-        system.refuse(correlation, error)
+    if isinstance(refusal := find_refusal(error), Refused):
+        system.refuse(correlation, refusal)
     elif error is not None:
         cell.crashes += 1
         system._pass_on_interruption(error)

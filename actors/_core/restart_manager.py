@@ -275,7 +275,7 @@ def _must_wait_for_store(cell: Cell, failure: StartFailed) -> bool:
     cause = failure.__cause__
     while isinstance(cause, StartFailed):
         cause = cause.__cause__
-    if cell.system.claims is None or not isinstance(cause, StoreFailed) or isinstance(cause, KeyRefused):
+    if cell.system.placement is None or not isinstance(cause, StoreFailed) or isinstance(cause, KeyRefused):
         return False
     ancestor = cell.parent
     while ancestor is not None and not isinstance(ancestor.spec.factory, Keyed):
@@ -287,4 +287,4 @@ def _stops_at_once(cell: Cell) -> bool:
     """Whether the stop of ``cell`` has nothing to wait for, and so needs no task."""
     if cell.state is not State.RUNNING or cell.actor is None:
         return False
-    return not (cell.worker or cell.tasks or cell.restart_manager or cell.actor._overrides_hook("stop"))
+    return not (cell.worker or cell.tasks or cell.restart_manager or lifecycle.has_unfinished_stop_hook(cell))

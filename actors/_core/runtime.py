@@ -17,10 +17,11 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from actors._core import current
 from actors._core.asks import DOWN, OK, REFUSED, TOO_LARGE, PendingAsks
+from actors._core.extensions import Extension, Placement
 from actors._core.loops import Loops
+from actors._core.scheduling import schedule_task
 from actors._core.system_portal import SystemPortal
 from actors._core.task_asks import TaskAsk, TaskAsks
-from actors._core.tasks.support import schedule_task
 from actors.call import PLAIN, read_call
 from actors.clock import Clock, LoopClock
 from actors.clock_jumps import ClockJumpMonitor
@@ -32,15 +33,12 @@ from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
 from actors.log import log, warn_once
 from actors.message import Message, find_class_name
-from actors.processes.timing import JobLedger
 from actors.ref import Ref
 from actors.spans import Spans
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell, Instance
-    from actors.durable.journal import Journal
-    from actors.sharding.claims import Claims
-    from actors.supervision import ChildSpec
+    from actors._core.interceptors import Handler
 
 Tap = Callable[[Header, Frame], object]
 
@@ -79,13 +77,8 @@ class Runtime(ABC):
         self.seed = seed
         self.tap = tap
         self.spans: Spans | None = None
-        self.journal: Journal | None = None
-        self.claims: Claims | None = None
-        self._has_stable_name = False
-        self.placed_keys: set[str] = set()
-        """In a worker process, the paths of the actors whose stand-ins belong to a ``Keyed``."""
-        self.state_keys: dict[str, str] = {}
-        """For each actor that another node has spawned here, by path: the key of its state in the store."""
+        self.extensions: list[Extension] = []
+        self.placement: Placement | None = None
         self.cells: dict[str, Cell] = {}
         self.envelopes: dict[type[Message], bytes] = {}
         self.spawned = self.restarts = self.crashes = 0
@@ -117,7 +110,6 @@ class Runtime(ABC):
         self.encode = self.codec.encode_raw
         self._encoders = self.codec.encoders  # saves an attribute lookup each time a ``Ref`` sends a message
         self.asks = PendingAsks(self.clock, self.loop)
-        self._job_ledger = JobLedger(self.clock)
         self.dead_letters = DeadLetters(self.codec, self.asks, self.clock, self._get_mailbox_capacity)
 
     def _create_call_context(self) -> contextvars.Context:
@@ -149,20 +141,16 @@ class Runtime(ABC):
         """Create the actor of a key for its first message; None if ``path`` is not below a ``Keyed``."""
 
     @abstractmethod
-    async def _has_stored_key(self, keyed: Cell, name: str) -> bool:
-        """Whether the store has anything of the child ``name`` of ``keyed``. Raises ``StoreFailed``."""
-
-    @abstractmethod
-    async def _choose_host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
-        """Claim a keyed actor for this node in the store that several nodes share, if there is one.
-
-        Returns ``spec``, or the spec of a proxy if another node holds the actor, or None while the key moves.
-        Raises ``ActorError`` if the holder of the key cannot be determined, or if the other node cannot be reached.
-        """
-
-    @abstractmethod
     def _create_instance(self, cell: Cell) -> Instance:
-        """Create the next instance of ``cell``'s actor."""
+        """Create the next instance of ``cell``'s actor with its interceptors, and store it in ``cell``."""
+
+    @abstractmethod
+    def _build_marked_handler(self, cell: Cell, mark: str, ask_id: str) -> Handler:
+        """What replaces ``cell.receive`` for an ask that has an ID or opens a stream."""
+
+    @abstractmethod
+    def _create_stream_reader(self, ref: Ref[Any], message: Any, timeout: float | None, *, urgent: bool) -> Any:
+        """The result of ``Ref.stream``."""
 
     @abstractmethod
     def _handle_giving_up(self, cell: Cell, exit_: Exit) -> None:
@@ -173,24 +161,12 @@ class Runtime(ABC):
         """If ``error`` is meant for the program, cancel the block of ``async with`` and raise ``error`` at its end."""
 
     @abstractmethod
-    def _announce_keyed(self, path: str, is_running: bool) -> None:
-        """Record that a ``Keyed`` actor with shared keys has started or ended, and tell the peers."""
-
-    @abstractmethod
-    async def _connect_to(self, node: str) -> bool:
-        """Make one attempt to connect to another system of the shared store, unless it is connected."""
-
-    @abstractmethod
     def _mark_closed(self) -> None:
         """Called when the system begins to stop its actors."""
 
     @abstractmethod
     def _on_actor_stopping(self, cell: Cell) -> None:
         """Called when the actor of ``cell`` begins to stop."""
-
-    @abstractmethod
-    def _follow_ask(self, asker: Cell, target: Cell) -> None:
-        """Look for an ask cycle over several nodes, because ``target`` waits for an actor on another node."""
 
     @abstractmethod
     def _chase_ask(self, asker: Cell, correlation: int, target: Cell) -> None:
@@ -224,6 +200,12 @@ class Runtime(ABC):
             if ask.target is not None and not isinstance(ask.target, Ref):
                 self._chase_ask(asker, correlation, ask.target)
         return True
+
+    def find_extension[T](self, cls: type[T]) -> T | None:
+        for extension in self.extensions:
+            if isinstance(extension, cls):
+                return extension
+        return None
 
     def cell_of(self, ref: Ref[Any]) -> Cell | None:
         """The cell of the actor at ``ref``; None if there is none or it is on another node."""

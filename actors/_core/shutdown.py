@@ -8,10 +8,9 @@ import anyio
 
 from actors._core import current, lifecycle
 from actors._core.drain import drain
-from actors._core.tasks.support import schedule_task
+from actors._core.scheduling import schedule_task
 from actors.exit import SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.log import log
-from actors.sharding.handover import Handover
 
 if TYPE_CHECKING:
     import signal
@@ -19,7 +18,6 @@ if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors._core.signals import SignalHandler
     from actors._core.worker import Workers
-    from actors.remoting.remoting import Remoting
 
 DURABLE_DRAIN_SECONDS = 10.0
 """How long durable actors get for their accepted messages, unless ``drain_seconds`` is set."""
@@ -28,14 +26,11 @@ DURABLE_DRAIN_SECONDS = 10.0
 class Shutdown:
     """Stops the system of ``root``, once."""
 
-    def __init__(self, root: Cell, workers: Workers, remoting: Remoting, seconds: float) -> None:
+    def __init__(self, root: Cell, workers: Workers, seconds: float) -> None:
         self._system = root.system
         self._root = root
         self._workers = workers
-        self._remoting = remoting
         self._seconds = seconds
-        claims = self._system.claims
-        self._handover = None if claims is None else Handover(remoting, claims)
         self._draining: asyncio.Task[bool] | None = None
         self._done: asyncio.Future[None] | None = None  # None until the stop begins
         self._signals: SignalHandler | None = None
@@ -71,14 +66,16 @@ class Shutdown:
             return
         self._done = system.loop.create_future()
         try:
-            if drain_seconds is None and system.journal is not None:
-                await self._wait_for_drain(self._wait_for_durable_actors())
+            if drain_seconds is None:
+                for extension in system.extensions:
+                    if (accepted := extension.drain_accepted()) is not None:
+                        await self._wait_for_drain(accepted)
             elif drain_seconds:
-                if self._handover is not None:
-                    self._handover.begin_drain()
+                for extension in system.extensions:
+                    extension.begin_drain()
                 await self._wait_for_drain(self._wait_for_work(drain_seconds))
         finally:
-            if system.claims is None or not self._remoting.peers:
+            if system.placement is None or not system.placement.has_peers:
                 system._mark_closed()
             stopping = schedule_task(system.loop, self._stop_system(), "shutdown", system.context.copy())
             stopping.add_done_callback(self._on_system_stopped)
@@ -102,36 +99,20 @@ class Shutdown:
                 "the system stops before its actors have finished", system=self._system.name, setting="drain_seconds"
             )
 
-    async def _wait_for_durable_actors(self) -> bool:
-        from actors.durable.accepted import AcceptedMessages  # needed only with a store
-
-        accepted = AcceptedMessages(self._system, has_peers=bool(self._remoting.peers))
-        return await accepted.wait_until_handled(DURABLE_DRAIN_SECONDS)
-
     async def _wait_for_work(self, seconds: float) -> bool:
         """Returns False on timeout."""
-        deadline = self._system.clock.monotonic() + seconds
-        if not await drain(self._root, seconds, self._has_remote_work):
+        extensions, deadline = self._system.extensions, self._system.clock.monotonic() + seconds
+        if not await drain(self._root, seconds, lambda: any(extension.has_work() for extension in extensions)):
             return False
-        return self._handover is None or not self._remoting.peers or await self._handover.finish_drain(deadline)
-
-    def _has_remote_work(self) -> bool:
-        if self._remoting.has_queued_messages() or self._remoting.has_forwarded_asks():
-            return True
-        return self._handover is not None and self._handover.has_work()
-
-    async def _hand_over_keys(self, deadline: float) -> None:
-        """Move the keys of a shared store to other systems, while the other actors still run."""
-        if self._handover is not None:
-            self._handover.begin()
-            await self._handover.wait_for_keys(deadline)
+        return all([await extension.finish_drain(deadline) for extension in reversed(extensions)])
 
     async def _stop_system(self) -> None:
         system, seconds = self._system, self._seconds
         deadline = system.clock.monotonic() + seconds
         system.ordered_stop_deadline = deadline - seconds / 2
         try:
-            await self._hand_over_keys(system.ordered_stop_deadline)
+            for extension in reversed(system.extensions):
+                await extension.hand_over(system.ordered_stop_deadline, deadline)
         finally:
             system._mark_closed()
         stopping = system.create_task(lifecycle.stop(self._root), "stop the system")
@@ -143,21 +124,16 @@ class Shutdown:
         if not has_stopped:
             setting = lifecycle.SYSTEM_STOP_SETTING
             log.error("the system did not stop in time", system=system.name, after_seconds=seconds, setting=setting)
-        if system.claims is not None:
-            system.claims.stop()
-        if system.journal is not None:
-            closing = system.create_task(system.journal.close(), "close the store")
-            if not await lifecycle.wait_until_done(system.clock, seconds, [closing]):
-                log.error("the store did not close in time", system=system.name, after_seconds=seconds)
+        for extension in reversed(system.extensions):
+            await extension.close(seconds)
         for task in list(system._tasks):
             task.cancel()
         await self._workers.stop()
         await asyncio.gather(*system._tasks, return_exceptions=True)
         if not self._root.is_dead():
             await lifecycle.wait_until_done(system.clock, lifecycle.CANCEL_GRACE_SECONDS, lifecycle.abort(self._root))
-        if self._handover is not None:
-            await self._handover.wait_for_peers(deadline)
-        await self._remoting.stop()
+        for extension in reversed(system.extensions):
+            await extension.stop()
         # Answer pending asks now, because their timeout timers stop with the system.
         for correlation in list(system.asks.waiting):
             system.answer_down(correlation, self._root, Exit(SHUTDOWN, SYSTEM_STOPS))

@@ -1,30 +1,27 @@
-"""Workers: the few tasks in which all handlers of a system run. Idle actors have no task.
+"""Runs the handlers of a system. Idle actors have no task.
 
-An actor with messages is *ready*. A worker takes ready actors one by one and lets each handle a batch. A suspended
-handler suspends its worker, so a worker that leaves further actors in the ready queue first wakes another worker. This
-is the only receive loop of the library, and the only place that catches exceptions of handlers, to end the instance.
+An actor with messages is *ready*. One callback of the event loop takes the ready actors one by one, and lets each
+handle a batch in a *worker*: an eager task with the actor's path as its name, and the instance's context variables.
+Most workers end without a suspension. This is the only receive loop of the library, and the only place that catches
+exceptions of handlers, to end the instance.
 """
 
 import asyncio
 from collections import deque
 from collections.abc import Callable
-from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 
 from actors._core.asks import OK
 from actors._core.cell import RUNNING, Cell
 from actors._core.owned import ELSEWHERE, Later, start_deferred_reply, wait_for_room
 from actors._core.slips import describe_hook_error
-from actors._core.tasks.parked import ParkedWorker
-from actors._core.tasks.support import CAN_SWITCH_TASKS
-from actors._core.variables import FINISHED, resume_in_context
 from actors.call import PLAIN, TickCall, read_call
 from actors.codec import Frame, MarkedRoute, MarkReached
-from actors.errors import UNHANDLED, MailboxFull, Refused
+from actors.errors import UNHANDLED, MailboxFull, Refused, find_refusal
 from actors.exit import CANCELLED, CRASHED, KILLED, Exit
 from actors.log import log
-from actors.message import STREAM_MARK, type_name
+from actors.message import type_name
 
 if TYPE_CHECKING:
     from actors._core.runtime import Runtime
@@ -32,13 +29,11 @@ if TYPE_CHECKING:
 BATCH = 64
 """The most messages that an actor handles before the next ready actor gets its turn."""
 BUDGET = 1024
-"""The number of messages after which a worker task lets the event loop run other callbacks."""
+"""The number of messages after which the event loop runs other callbacks."""
 TURN_SECONDS = 0.01
-"""The time after which a worker task yields to the event loop. An external request may wait a few such turns."""
+"""The time after which it does so. An external request may wait a few such turns."""
 RELEASE_QUEUE_SECONDS = 1.0
 """An actor frees its empty queue after a batch if it had been idle for longer than this before the batch."""
-MAX_IDLE_WORKERS = 32
-"""The maximum number of idle worker tasks that are kept for the next burst of messages."""
 DIRECT_ASKS = 64
 """How many asks per turn of the event loop may run their receiver immediately. Further asks suspend the asker."""
 MAX_DEPTH = 8
@@ -53,83 +48,69 @@ class Workers:
         self._loop = system.loop
         self._monotonic = system.clock.monotonic
         self._ready: deque[Cell] = deque()
-        self._parked: list[ParkedWorker] = []
-        self._tasks: dict[asyncio.Task[None], None] = {}
+        self._suspended: dict[asyncio.Task[None], None] = {}  # The event loop refers to tasks only weakly.
         self._waiters: list[asyncio.Future[None]] = []
-        self._wake_pending = False  # a worker has been woken or created and has not run yet
+        self._wake_pending = False  # ``_wake_up`` is scheduled
         self._stopped = False
-        self._repairs = 0
-        self._created_count = 0
-        self._choose: Callable[[int], int] = getattr(
-            system.loop, "_choose_step_count", int
-        )  # lets a test loop vary ``_direct_asks_left``
-        self._direct_asks_left = (
-            0  # how many more asks may run their receiver immediately in this turn of the event loop
-        )
+        self._busy_count = 0  # of batches, clean-ups and restarts
+        # A test loop varies ``_direct_asks_left``.
+        self._choose: Callable[[int], int] = getattr(system.loop, "_choose_step_count", int)
+        self._direct_asks_left = 0  # how many more asks may run their receiver immediately in this turn of the loop
         self._depth = 0  # the number of nested asks whose receivers are running now
         self._turn_ends = 0.0
         self._refilling = False  # ``_reset_direct_asks`` is scheduled
         self._asker: asyncio.Task[Any] | None = None  # the first task that asked in this turn
 
     def __len__(self) -> int:
-        return len(self._tasks)
+        return len(self._suspended)
 
     def schedule(self, cell: Cell) -> None:
         self._ready.append(cell)
         if not self._wake_pending:
-            self._wake_worker()
+            self._wake_soon()
 
     def run(self, cell: Cell) -> bool:
-        """Schedule ``cell``, for whose reply the calling task is about to wait, and let a parked worker run it at once.
+        """Schedule ``cell``, for whose reply the calling task is about to wait, and if possible run it at once.
 
         That saves two turns of the event loop. So that other tasks can run too, this shortcut is limited to a number of
         asks and a time in each turn; after that, askers are suspended. Returns whether the calling task was cancelled
         meanwhile: a task notices its cancellation only when it is suspended.
         """
-        self._ready.append(cell)
-        if self._wake_pending:
+        if self._ready or get_ident() != self._system.thread:
+            self.schedule(cell)
             return False
-        in_loop_thread = get_ident() == self._system.thread
-        task = asyncio.current_task(self._loop) if in_loop_thread and self._direct_asks_left else None
-        if in_loop_thread and not self._depth and task is not self._asker:
-            if self._asker is not None:
-                self._direct_asks_left = (
-                    0  # Several tasks ask in this turn: handling their messages in batches is cheaper.
-                )
+        task = asyncio.current_task(self._loop) if self._direct_asks_left else None
+        if not self._depth and task is not self._asker:
+            if self._asker is not None:  # Several tasks ask in this turn, and batches are cheaper.
+                self._direct_asks_left = 0
             self._asker = task
-        if in_loop_thread and not self._refilling:
+        if not self._refilling:
             self._refilling = True
             self._loop.call_soon(self._reset_direct_asks, context=self._system.context)
-        if (
-            in_loop_thread
-            and CAN_SWITCH_TASKS
-            and self._direct_asks_left
-            and self._parked
-            and self._depth < MAX_DEPTH
-            and not self._parked[-1].done
-        ):
-            self._direct_asks_left -= 1
-            self._depth += 1
-            try:
-                self._parked.pop().resume_now(task)
-            finally:
-                self._depth -= 1
-            if cell.last_active >= self._turn_ends:
-                self._direct_asks_left = 0
-            return task is not None and task.cancelling() > 0
-        self._wake_worker()
-        return False
+        if task is None or not self._direct_asks_left or self._depth == MAX_DEPTH:
+            self.schedule(cell)
+            return False
+        self._ready.append(cell)
+        self._direct_asks_left -= 1
+        self._depth += 1
+        try:
+            self._run_ready_actors(self._turn_ends)
+        finally:
+            self._depth -= 1
+        if cell.last_active >= self._turn_ends:
+            self._direct_asks_left = 0
+        return task.cancelling() > 0
 
     def _reset_direct_asks(self) -> None:
         """Reset the limits on asks that run their receivers at once, for a new turn of the event loop."""
         self._refilling = False
         self._asker = None
         self._direct_asks_left = self._choose(DIRECT_ASKS)
-        self._turn_ends = self._system.clock.monotonic() + TURN_SECONDS
+        self._turn_ends = self._monotonic() + TURN_SECONDS
 
     def idle(self) -> bool:
         """Whether no actor is ready, no handler runs and no instance is being ended or restarted."""
-        return not self._ready and len(self._tasks) == len(self._parked) and not self._repairs
+        return not self._ready and not self._busy_count
 
     async def until_idle(self) -> None:
         """Wait until no actor has a message that it could handle now, no handler runs and no restart is in progress."""
@@ -152,109 +133,75 @@ class Workers:
 
     def repair_begins(self) -> None:
         """Count a clean-up or restart in progress; meanwhile the system is not idle."""
-        self._repairs += 1
+        self._busy_count += 1
 
     def repair_pauses(self) -> None:
         """A clean-up or restart is finished, or waits for its back-off."""
-        self._repairs -= 1
+        self._busy_count -= 1
         self._notify_if_idle()
 
     async def stop(self) -> None:
         self._stopped = True
-        tasks = [task for task in self._tasks if task is not asyncio.current_task()]
+        tasks = [task for task in self._suspended if task is not asyncio.current_task()]
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _wake_worker(self) -> None:
+    def _wake_soon(self) -> None:
         if get_ident() != self._system.thread:  # Called in ``asyncio.to_thread``, which inherits the current actor.
-            self._system.loop.call_soon_threadsafe(self._wake_if_ready)
-            return
-        self._wake_pending = True
-        while self._parked:
-            parked = self._parked.pop()
-            if not parked.done:
-                parked.wake()
-                return
-        if self._stopped:
-            return
-        self._created_count += 1
-        task = self._system.create_task(self._run_worker(), f"actors worker {self._created_count}")
-        self._tasks[task] = None
-        task.add_done_callback(self._on_worker_done)
+            self._loop.call_soon_threadsafe(self._wake_up)
+        else:
+            self._wake_pending = True
+            self._loop.call_soon(self._wake_up)
 
-    def _wake_if_ready(self) -> None:
-        if self._ready and not self._wake_pending:
-            self._wake_worker()
+    def _wake_up(self) -> None:
+        self._wake_pending = False
+        if self._ready:
+            self._run_ready_actors(self._monotonic() + TURN_SECONDS)
 
-    def _on_worker_done(self, task: asyncio.Task[None]) -> None:
-        del self._tasks[task]
-        if self._ready and not self._stopped:
-            self._wake_worker()
-        self._notify_if_idle()
-
-    async def _run_worker(self) -> None:
-        ready = self._ready
-        task = asyncio.current_task()
-        assert task is not None, "workers are tasks"
-        monotonic = self._monotonic
-        parked = ParkedWorker(self._system.loop)
-        while not self._stopped:
-            self._wake_pending = False
-            handled, turn_deadline = 0, monotonic() + TURN_SECONDS
-            while ready:
-                cell = ready.popleft()
-                if ready and not self._wake_pending:
-                    self._wake_worker()
-                handled += await self._run_actor_batch(cell, task)
-                if handled >= BUDGET or cell.last_active >= turn_deadline:
-                    if self._wake_pending:
-                        break  # The newly woken worker takes over; two workers would block the loop twice as long.
-                    await asyncio.tasks.sleep(0)
-                    handled, turn_deadline = 0, monotonic() + TURN_SECONDS
-            if len(self._parked) >= MAX_IDLE_WORKERS:
-                return
-            self._parked.append(parked)
-            if self._waiters:
-                self._notify_if_idle()
-            await parked
-
-    async def _run_actor_batch(self, cell: Cell, task: asyncio.Task[Any]) -> int:
-        """Let ``cell`` handle a batch of messages. Returns the number handled, plus one."""
-        if cell.state is not RUNNING:  # The instance ended while the actor was in the ready queue.
-            return 1
-        cell.worker = task
-        started_at = self._monotonic()
-        idle_since = cell.last_active
-        handled_before = cell.handled
+    def _run_ready_actors(self, turn_deadline: float) -> None:
+        ready, loop, budget = self._ready, self._loop, BUDGET
         try:
-            steps = self._handle_batch(cell).__await__()  # ``run_in_context``, inlined for speed
-            awaited = cell.variables.run(next, steps, FINISHED)
-            if awaited is not FINISHED:
-                await resume_in_context(cell.variables, steps, awaited)
-        except BaseException as error:
-            if cell.worker is task:
-                self._clear_cancellation(cell, task)
-                self._on_handler_failed(cell, cell.frame, error)
-            if isinstance(error, KeyboardInterrupt) or task.cancelling():
-                raise
+            while ready and not self._stopped:
+                cell = ready.popleft()
+                if cell.state is not RUNNING or cell.worker is not None:  # The instance that was ready has ended.
+                    continue
+                budget += cell.handled - 1
+                batch = self._run_batch(cell)
+                worker = asyncio.Task(batch, loop=loop, name=cell.path, context=cell.variables, eager_start=True)
+                budget -= cell.handled
+                if not worker.done():
+                    self._suspended[worker] = None
+                if ready and (budget <= 0 or self._monotonic() >= turn_deadline):
+                    break
         finally:
+            if ready and not (self._wake_pending or self._stopped):
+                self._wake_soon()
+        if self._waiters:
+            self._notify_if_idle()
+
+    async def _run_batch(self, cell: Cell) -> None:
+        task: Any = asyncio.current_task(self._loop)
+        cell.worker = task
+        self._busy_count += 1
+        started_at, idle_since = self._monotonic(), cell.last_active
+        try:
+            await self._handle_batch(cell)
+        except BaseException as error:
+            if isinstance(error, KeyboardInterrupt):  # It belongs to the event loop, not to an asker.
+                self._loop.call_soon(_raise_error, error)
+            if cell.worker is task:
+                self._on_handler_failed(cell, cell.frame, error)
+        finally:
+            self._busy_count -= 1
             if cell.worker is task:  # Otherwise the handler was abandoned and the cell may have another worker.
-                if cell.cancelled:
-                    self._clear_cancellation(cell, task)
                 if cell.end_batch(started_at, self._monotonic()):
-                    self._ready.append(cell)
-                    if not self._wake_pending:
-                        self._wake_worker()
+                    self.schedule(cell)
                 elif started_at - idle_since > RELEASE_QUEUE_SECONDS:
                     cell.box.release_empty_queue()
-        return cell.handled - handled_before + 1
-
-    def _clear_cancellation(self, cell: Cell, task: asyncio.Task[Any]) -> None:
-        """Clear the cancellation, which was meant for the handler and not for its worker task."""
-        if cell.cancelled:
-            cell.cancelled = False
-            task.uncancel()
+            if task in self._suspended:
+                del self._suspended[task]
+                self._notify_if_idle()
 
     async def _handle_batch(self, cell: Cell) -> None:
         """Let ``cell`` handle up to ``BATCH`` messages."""
@@ -300,31 +247,25 @@ class Workers:
                         start_deferred_reply(cell, result, 0, frame)
                     else:
                         await wait_for_room(cell, result, frame)
-            except (Refused, MailboxFull) as refused:
-                self._on_message_refused(cell, frame, 0, refused)
+            except (Refused, MailboxFull, ExceptionGroup) as error:
+                if (refusal := find_refusal(error)) is None:
+                    raise
+                self._on_message_refused(cell, frame, 0, refusal)
         else:
             return
         assert isinstance(route, MarkedRoute), "only its decoder ends the loop"
         await self._handle_marked_ask(cell, frame, route)
 
     async def _handle_marked_ask(self, cell: Cell, frame: Frame, route: MarkedRoute) -> None:
-        """Handle an ask that has an ID or opens a stream. Its modules are imported only by programs that need them."""
+        """Handle an ask that has an ID or opens a stream."""
         try:
             ask_id, message = route.decode_marked(frame[2])
         except Exception as error:
             self._system.undecodable(cell, frame, route, error)
             return
         cell.handled += 1
-        if cell.actor is not None and cell.actor._relays_frames:
-            receive = cell.receive
-        elif route.mark == STREAM_MARK:
-            from actors.streamed.producer import receive_streamed
-
-            receive = partial(receive_streamed, cell)
-        else:
-            from actors.durable.once import receive_once
-
-            receive = partial(receive_once, cell, ask_id)
+        is_relayed = cell.actor is not None and cell.actor._relays_frames
+        receive = cell.receive if is_relayed else self._system._build_marked_handler(cell, route.mark, ask_id)
         await self._handle_call(cell, frame[1], frame, message, receive)
 
     async def _handle_call(
@@ -348,8 +289,10 @@ class Workers:
             else:
                 with system.spans.handling(cell.path, type_name(type(message)), trace) as cell.trace:
                     result = await receive(message)
-        except (Refused, MailboxFull) as refused:
-            self._on_message_refused(cell, frame, correlation, refused)
+        except (Refused, MailboxFull, ExceptionGroup) as error:
+            if (refusal := find_refusal(error)) is None:
+                raise
+            self._on_message_refused(cell, frame, correlation, refusal)
             return
         if result.__class__ is Later:
             if result.to is None:
@@ -399,3 +342,7 @@ class Workers:
                 is_first_failure = exit_.reason == CRASHED and not (cell.exit and cell.exit.abnormal)
                 self._system.answer_down(correlation, cell, exit_ if is_first_failure else cell.exit or exit_)
         cell.end(exit_, error)
+
+
+def _raise_error(error: BaseException) -> NoReturn:
+    raise error

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Iterator
-from typing import Any
 
 from actors._core.cell import Cell, State
 from actors._core.drain import POLL_SECONDS, drain
@@ -18,12 +17,12 @@ from actors.message import STREAM_MARK
 class AcceptedMessages:
     """The messages that the durable actors of ``system`` have now, and those that these actors send each other.
 
-    With ``has_peers``, the asks for shared keys do not count, because they move to the next holder.
+    If the system has peers, the asks for shared keys do not count, because they move to the next holder.
     """
 
-    def __init__(self, system: Runtime, *, has_peers: bool) -> None:
+    def __init__(self, system: Runtime) -> None:
         self._system = system
-        self._claims = system.claims if has_peers else None
+        self._placement = system.placement if system.placement and system.placement.has_peers else None
         self._durable_classes: dict[type, bool] = {}
         self._frames = {id(frame): frame for cell in self._list_durable_cells() for frame in _iter_frames(cell)}
 
@@ -71,7 +70,7 @@ class AcceptedMessages:
 
     def _is_busy(self, cell: Cell) -> bool:
         frames = _iter_frames(cell)
-        if self._claims is not None and self._claims.holds(cell):
+        if self._placement is not None and self._placement.holds(cell):
             frames = (frame for frame in frames if not read_call(frame[1])[0])
         return cell.state is not State.DEAD and any(map(self._is_awaited, frames))
 
@@ -85,10 +84,9 @@ class AcceptedMessages:
 
 def _iter_frames(cell: Cell) -> Iterator[Frame]:
     """The messages that the actor is handling, in its handler or in ``later`` tasks, and the queued ones."""
-    actor: Any = cell.actor
     if cell.worker is not None and cell.frame is not None and cell.state is State.RUNNING:
         yield cell.frame
-    if cell.pending_replies and hasattr(actor and actor.context, "_saver"):
-        yield from actor.context._saver.deferred_frames.values()
+    if cell.pending_replies and cell.actor is not None and (saver := cell.actor.context._find_saver()) is not None:
+        yield from saver.deferred_frames.values()
     yield from cell.box.urgent or ()
     yield from cell.box.normal

@@ -12,11 +12,11 @@ from actors._core.cell import Cell
 from actors._core.lifecycle import wait_until_done
 from actors.durable.journal import Journal, wait_for_commit
 from actors.durable.snapshot import REMINDERS
-from actors.durable.store import Change
+from actors.durable.storage import require_storage
+from actors.durable.store import RATE_PREFIX, Change
 from actors.durable.subscriptions import list_subscription_keys
 from actors.durable.wakeups import PREFIX, parse_mark_key
 from actors.errors import StoreFailed
-from actors.jobs.store import RATE_PREFIX
 from actors.supervision import Keyed
 
 LISTING_SHARE = 0.8
@@ -40,8 +40,9 @@ class Erasure:
         self._key = key
         self._lease = journal.lease
         assert cell.parent is not None, "the root stores nothing"
-        self.is_key = isinstance(cell.parent.spec.factory, Keyed) or cell.path in cell.system.placed_keys
-        self._is_shared = cell.system.claims is not None and cell.system.claims.holds(cell)
+        is_placed_key = cell.path in require_storage(cell.system).placed_keys
+        self.is_key = isinstance(cell.parent.spec.factory, Keyed) or is_placed_key
+        self._is_shared = cell.system.placement is not None and cell.system.placement.holds(cell)
         self.remains = None if self.is_key or self._is_shared else Remains([], [])
         """None until the store has listed them."""
         self._listing: asyncio.Task[None] | None = None

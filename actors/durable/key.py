@@ -1,6 +1,7 @@
 """The key under which the state of an actor is stored."""
 
 from actors._core.cell import Cell
+from actors.durable.storage import require_storage
 
 
 def state_key(cell: Cell) -> str:
@@ -16,14 +17,14 @@ def state_key(cell: Cell) -> str:
     _check_ancestors(cell)
     if key is not None:
         return key
-    claims = cell.system.claims
-    return cell.path if claims is None or claims.holds(cell) else f"/{cell.system.name}/{cell.path}"
+    placement = cell.system.placement
+    return cell.path if placement is None or placement.holds(cell) else f"/{cell.system.name}/{cell.path}"
 
 
 def _check_ancestors(cell: Cell) -> None:
     """In a worker process, the parent process checks the ancestors of the placed actor."""
-    ancestor = cell
-    while ancestor.path not in cell.system.state_keys and ancestor.parent is not None:
+    ancestor, state_keys = cell, require_storage(cell.system).state_keys
+    while ancestor.path not in state_keys and ancestor.parent is not None:
         ancestor = ancestor.parent
         if ancestor.has_generated_name:
             raise ValueError(
@@ -34,9 +35,10 @@ def _check_ancestors(cell: Cell) -> None:
 
 def _find_parent_process_key(cell: Cell) -> str | None:
     """The key in the store of the parent process; empty if there it has no name, None if this is no worker process."""
+    state_keys = require_storage(cell.system).state_keys
     ancestor: Cell | None = cell
-    while ancestor is not None:
-        key = cell.system.state_keys.get(ancestor.path)
+    while state_keys and ancestor is not None:
+        key = state_keys.get(ancestor.path)
         if key is not None:
             return key and key + cell.path[len(ancestor.path) :]
         ancestor = ancestor.parent

@@ -5,7 +5,7 @@ import sys
 from actors._core.cell import Cell
 from actors.durable.journal import Journal
 from actors.durable.key import _find_parent_process_key
-from actors.errors import StoreFailed
+from actors.durable.storage import require_storage
 from actors.ref import key_of_name, name_of_key
 
 _LAST_CHARACTER = chr(sys.maxunicode)
@@ -15,8 +15,7 @@ async def list_stored_keys(keyed: Cell, after: str, limit: int) -> list[str]:
     """One page of keys. A key also counts if only the children or the jobs of its actor are stored."""
     if limit < 1:
         raise ValueError(f"expected a limit of at least 1, found {limit}")
-    if (journal := keyed.system.journal) is None:
-        raise StoreFailed(f"of {keyed.system.name}", "the system has no store")
+    journal = require_storage(keyed.system).journal
     prefix = f"{_find_parent_process_key(keyed) or keyed.path}/"
     erased = {cell.name for cell in journal.erasing.values() if cell.parent is keyed and not cell.is_dead()}
     names = await _list_names(journal, prefix, name_of_key(str(after)), limit + len(erased))
@@ -25,8 +24,7 @@ async def list_stored_keys(keyed: Cell, after: str, limit: int) -> list[str]:
 
 async def has_stored_key(keyed: Cell, name: str) -> bool:
     """Whether ``list_stored_keys`` would list the key of the child ``name``."""
-    if (journal := keyed.system.journal) is None:
-        return False
+    journal = require_storage(keyed.system).journal
     key = f"{_find_parent_process_key(keyed) or keyed.path}/{name}"
     stored = await journal.load(key)
     return bool(stored.state or stored.events or await journal.list_keys(f"{key}/", "", 1))

@@ -22,7 +22,7 @@ from actors.durable.replies import MAX_KEEP_SECONDS, ReplyRecord, Running, Stash
 from actors.durable.saver import StateSaver
 from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import wrap
-from actors.errors import UNSUPPORTED, MailboxFull, Refused, StashFull
+from actors.errors import UNSUPPORTED, MailboxFull, Refused, StashFull, find_refusal
 
 REUSED = "id reused"
 UNKNOWN = "outcome unknown"
@@ -49,8 +49,7 @@ class IdState(Enum):
 async def receive_once(cell: Cell, ask_id: str, message: Any) -> Any:
     """Takes the place of the actor's handler for an ask with an ID."""
     actor: Any = cell.actor
-    saver = getattr(actor.context, "_saver", None)
-    if saver is None:
+    if (saver := actor.context._find_interceptor(StateSaver)) is None:
         raise Refused(UNSUPPORTED, f"{cell.path} has no Durable fields, so it cannot store the ID of an ask")
     return await IdentifiedAsk(cell, saver, ask_id, actor.keep_replies_seconds).receive(message)
 
@@ -158,7 +157,7 @@ class IdentifiedAsk:
         self._replies.unfinished[self._id] = self._running
         task = None
         try:
-            result = await self._saver.receive(message, self._run_handler)
+            result = await self._saver.receive(self._run_handler, message)
             if result.__class__ is Later and not asyncio.isfuture(result.reply):
                 # Unlike a ``finally`` in the task, the callback also runs if the task is cancelled before it begins.
                 task = result.reply = start_task(self._cell, result.reply, result.name, self._cell.trace)
@@ -170,7 +169,7 @@ class IdentifiedAsk:
 
     async def _run_handler(self, message: Any) -> Any:
         self._saver.has_stashed = False
-        result = await self._record_outcome(self._saver.handler(message), (Refused, MailboxFull))
+        result = await self._record_outcome(self._cell.handler(message), (Refused, MailboxFull))
         if result.__class__ is Later and result.to is None:
             result.reply = self._record_outcome(result.reply, (Refused,))
         elif result is ELSEWHERE and self._saver.has_stashed:
@@ -184,8 +183,10 @@ class IdentifiedAsk:
         """The caller saves the outcome before anything else can run, and thus together with the changes."""
         try:
             result = await work
-        except refusals as error:
-            refusal = error if isinstance(error, Refused) else Refused("mailbox full", str(error))
+        except Exception as error:
+            if not isinstance(found := find_refusal(error), refusals):
+                raise
+            refusal = found if isinstance(found, Refused) else Refused("mailbox full", str(found))
             if getattr(refusal, "code", None) != ABANDONED:
                 self._put_reply(REFUSED, self._encode_refusal(refusal))
             raise

@@ -12,18 +12,20 @@ from typing import TYPE_CHECKING, Any
 
 from actors._core.asks import OK
 from actors._core.cell import Cell, State
+from actors._core.interceptors import Handler, Saver
 from actors._core.owned import ELSEWHERE, Later
 from actors.call import TickCall, read_call
 from actors.codec import Frame
 from actors.durable.fields import DurableFields
-from actors.durable.journal import Journal, JournalEntry, wait_for_commit
+from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.key import state_key
 from actors.durable.reminders import Delivery, Reminders
 from actors.durable.snapshot import TOMBSTONE
 from actors.durable.state import REPLY_EVENT_PREFIXES, ActorState
+from actors.durable.storage import Storage
 from actors.durable.store import Change, Stored
 from actors.durable.wakeups import PREFIX, Wakeup, WakeupMark, parse_mark_key
-from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed, Unpackable
+from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed, Unpackable, find_refusal
 from actors.exit import CRASHED, MOVED, NORMAL, Exit, describe_error
 from actors.log import log
 
@@ -40,36 +42,54 @@ TOMBSTONE_SECONDS = 20.0
 """After this time, a key whose erasure was interrupted is started to complete it."""
 
 
-class StateSaver:
+class StateSaver(Saver):
     """The state of one instance of an actor with ``Durable`` fields."""
 
     def __init__(self, cell: Cell, actor: Instance, fields: DurableFields) -> None:
-        if cell.system.journal is None:
+        if (storage := cell.system.find_extension(Storage)) is None:
             raise RuntimeError(f"{type(actor).__qualname__} has durable fields, which need System(store=...)")
         self._cell = cell
         self._key = state_key(cell)
         self._actor = actor
-        self._journal: Journal = cell.system.journal
+        self._storage, self._journal = storage, storage.journal
         self._lease = self._journal.lease
-        self.handler: Callable[[Any], Awaitable[Any]] = cell.receive
         self._state = _choose_state_class(fields)(cell, self._key, actor, fields, self._create_reminders)
         self._mark: WakeupMark | None = None  # created on first use
         self._replies: Replies | None = None  # only if there are asks with IDs
-        self.has_stashed = False  # set by ``Context.stash``
         self._handling = False  # whether ``start`` or a handler runs, whose changes may be incomplete
-        self.ending = False  # ``stop`` has begun
+        self._is_ending = False  # ``stop`` has begun
         self._entry: JournalEntry | None = None  # the last changes that were not stored immediately
         self._erase_pending = False  # ``erase`` was called, and the next save deletes the state
         self._erased = self._had_children = False
         self._has_tombstone = False  # in place of the state
         self._erasure: Erasure | None = None  # created on first use
-        self.is_erasing = False
+        self._is_erasing = False
         """Whether the instance only completes an interrupted erasure, and gets neither ``start`` nor ``stop``."""
-        self.deferred_frames: dict[Awaitable[Any], Frame] = {}
-        """The messages whose ``later`` coroutines still run."""
+        self.deferred_frames = {}
         self._saving_disabled = True  # not loaded yet, has ended, or the fields may be half changed
 
-    async def load(self) -> None:
+    async def start(self, inner: Callable[[], Awaitable[None]]) -> None:
+        await self._load()
+        if not self._is_erasing:
+            await inner()
+            self._finish_start()
+
+    async def stop(self, inner: Callable[[Exit], Awaitable[None]], exit_: Exit) -> None:
+        """Save what the actor's ``stop`` changes, unless the instance ended abnormally."""
+        if self._is_erasing:
+            return
+        self._is_ending, is_orderly = True, not exit_.abnormal and exit_.reason != MOVED
+        if self._erase_pending and is_orderly and not self._saving_disabled:
+            self._write_erasure()  # A task has requested it, and a failure of ``stop`` must not lose it.
+        try:
+            await inner(exit_)
+            if is_orderly and not self._saving_disabled:
+                self.save()
+            self._saving_disabled = True
+        finally:
+            await self._finish_erasure()
+
+    async def _load(self) -> None:
         """Set the fields and save them after each message from now on. Raises ``StateUnreadable``, ``StoreFailed``."""
         self._journal.erasing.pop(self._key, None)
         stored = await self._journal.load(self._key)
@@ -90,13 +110,12 @@ class StateSaver:
             raise StateUnreadable(self._cell.path, cause) from error
         if self._state.reminders is not None or self._key in self._journal.due_marks:
             self._write_reminders()  # The mark is rewritten, or deleted if stale.
-        if self.is_erasing:
+        if self._is_erasing:
             self._cell.signal(lambda cell: cell.end(Exit(NORMAL)))
             return
-        self._cell.receive = self.receive
         self._saving_disabled = False
 
-    def finish_start(self) -> None:
+    def _finish_start(self) -> None:
         """Check the fields after ``start``, and save the reminders that it has set. Raises ``Unpackable``."""
         self._handling = False
         self._state.check_fields()
@@ -202,7 +221,7 @@ class StateSaver:
 
     def erase(self) -> None:
         """Delete the stored state with the next save, or immediately in ``stop``. Later changes are not saved."""
-        if self.ending:
+        if self._is_ending:
             self._write_erasure()
         else:
             self._erase_pending = True
@@ -225,7 +244,7 @@ class StateSaver:
         if self._has_tombstone:
             self._journal.erasing[self._key] = self._cell
 
-    async def finish_erasure(self) -> None:
+    async def _finish_erasure(self) -> None:
         """After ``stop``, delete what was not deleted together with the state."""
         if not self._erased:
             return
@@ -248,7 +267,7 @@ class StateSaver:
         await erasure.delete_remains()
         self._write_change(Change(self._key, b""))
         cell = self._cell  # The messages of a key in a worker process wait in the parent.
-        self.is_erasing = not len(cell.box) and cell.path not in cell.system.placed_keys
+        self._is_erasing = not len(cell.box) and cell.path not in self._storage.placed_keys
 
     async def _delete_remains(self, erasure: Erasure) -> None:
         await erasure.delete_remains()
@@ -256,18 +275,6 @@ class StateSaver:
             self._has_tombstone = False
             self._journal.erasing.pop(self._key, None)
             self._write_change(Change(self._key, b""))
-
-    def begin_stop(self, exit_: Exit) -> None:
-        """Save an erasure that a task has requested, so that a failure of ``stop`` cannot lose the erasure."""
-        self.ending = True
-        if self._erase_pending and not self._saving_disabled and not exit_.abnormal and exit_.reason != MOVED:
-            self._write_erasure()
-
-    def end(self, exit_: Exit) -> None:
-        """Save what ``stop`` has changed, unless the instance ended abnormally."""
-        if not self._saving_disabled and not exit_.abnormal and exit_.reason != MOVED:
-            self.save()
-        self._saving_disabled = True
 
     def _crash_on_store_failure(self, failure: StoreFailed | None) -> None:
         """End the instance if its changes were lost: the next one begins with what is stored."""
@@ -277,18 +284,20 @@ class StateSaver:
 
     # Messages
 
-    async def receive(self, message: Any, wrapper: Callable[[Any], Awaitable[Any]] | None = None) -> Any:
-        """Let the handler, or its ``wrapper``, handle ``message``. The reply leaves when the state is stored."""
+    async def receive(self, inner: Handler, message: Any) -> Any:
+        """The reply leaves when the state is stored."""
         frame = self._cell.frame
         delivery = self._find_delivery(frame)
         self._handling = True
         try:
             try:
-                result = await (wrapper or self.handler)(message)
-            except (Refused, MailboxFull) as refusal:
+                result = await inner(message)
+            except (Refused, MailboxFull, ExceptionGroup) as error:
+                if (refusal := find_refusal(error)) is None:
+                    raise
                 self._finish_delivery(delivery, frame, refusal)
                 await self.commit()
-                raise
+                raise refusal from refusal.__cause__
             if result.__class__ is Later and result.to is None:
                 return self._defer_reply(result, delivery, frame)
             self._finish_delivery(delivery, frame)
@@ -363,10 +372,12 @@ class StateSaver:
         try:
             try:
                 result = await reply
-            except Refused as refusal:
+            except (Refused, ExceptionGroup) as error:
+                if not isinstance(refusal := find_refusal(error), Refused):
+                    raise
                 self._finish_delivery(delivery, frame, refusal)
                 await self.commit()
-                raise
+                raise refusal from refusal.__cause__
             self._finish_delivery(delivery, frame)
             await self.commit()
         except Refused:

@@ -19,6 +19,7 @@ from actors.durable.migrations.loading import Loaded, Loader
 from actors.durable.read_back import check_read_back
 from actors.durable.reminders import ReminderRecord, Reminders
 from actors.durable.snapshot import REMINDERS, EncodedFields, Event, Notes, Snapshot, decode_snapshot, encode_snapshot
+from actors.durable.storage import require_storage
 from actors.durable.store import Change, Stored
 from actors.encoding.declared import describe_redefinition
 from actors.encoding.supplement import split_any
@@ -56,8 +57,7 @@ class ActorState:
         self, cell: Cell, key: str, actor: Any, fields: DurableFields, create_reminders: Callable[[], Reminders]
     ) -> None:
         self._codec = cell.system.codec
-        assert cell.system.journal is not None
-        self._max_change_bytes = cell.system.journal.max_change_bytes
+        self._max_change_bytes = require_storage(cell.system).journal.max_change_bytes
         self._key = key
         self._actor = actor
         self._fields = fields

@@ -6,6 +6,8 @@ from typing import Protocol
 
 import msgspec
 
+RATE_PREFIX = "//rate/"
+"""Precedes the key under which a ``Jobs`` actor with a rate limit stores when its last job began."""
 NODE_PREFIX = "//nodes/"
 """Precedes the name of a system in the claim with which that system announces its address."""
 

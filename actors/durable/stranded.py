@@ -5,6 +5,7 @@ import re
 
 from actors._core.cell import Cell
 from actors.durable.journal import Journal
+from actors.durable.storage import require_storage
 from actors.durable.store import Change
 from actors.errors import KeyRefused
 from actors.log import log
@@ -23,7 +24,8 @@ _RANDOM_PART = re.compile(
 
 def refuse_unstable_queue(cell: Cell) -> None:
     """Raise ``KeyRefused`` if the next run of the program will probably look for the jobs under another key."""
-    if cell.system.state_keys or cell.system._has_stable_name:  # In a worker process, the parent's names decide.
+    storage = require_storage(cell.system)
+    if storage.state_keys or storage.has_stable_name:  # In a worker process, the parent's names decide.
         return
     ancestor = cell
     while ancestor.parent is not None:
@@ -39,7 +41,7 @@ def refuse_unstable_queue(cell: Cell) -> None:
 
 def belongs_to_one_system(cell: Cell) -> bool:
     """Whether the store is shared, but other systems never take over the state of ``cell``."""
-    return cell.system.claims is not None and not cell.system.claims.holds(cell)
+    return cell.system.placement is not None and not cell.system.placement.holds(cell)
 
 
 async def warn_about_left_jobs(cell: Cell, journal: Journal) -> None:

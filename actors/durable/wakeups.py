@@ -9,27 +9,22 @@ cover all marks up to a given time, and a scan does not have to read the marks t
 
 import asyncio
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 
 from actors._core.cell import Cell, State
 from actors._core.lifecycle import wait_until_done
-from actors._core.owned import start_background
 from actors._core.runtime import Runtime
 from actors.clock_jumps import MAX_SKEW_SECONDS
 from actors.durable.journal import NOTIFICATIONS_PER_TURN, Journal
 from actors.durable.key import _find_parent_process_key
 from actors.durable.schedule import Schedule
+from actors.durable.storage import require_storage
 from actors.durable.store import Change
-from actors.errors import StoreFailed
 from actors.log import warn_once
 from actors.supervision import Keyed
-
-if TYPE_CHECKING:
-    from actors.sharding.claims import Claims
 
 PREFIX = "//wake/"
 """No state has a key that begins like this."""
@@ -84,14 +79,15 @@ class WakeupMark:
 class MarkScanner:
     """Starts the due keys of all ``Keyed`` actors of one system. Its task runs while there is such an actor."""
 
-    def __init__(self, system: Runtime, journal: Journal) -> None:
+    def __init__(self, system: Runtime) -> None:
         self._system = system
-        self._journal = journal
+        self._storage = require_storage(system)
+        self._journal = self._storage.journal
         self._wakers: dict[str, Callable[[str], object]] = {}  # by the state key of each ``Keyed``
         self._task: asyncio.Task[None] | None = None
         self._rescan: asyncio.Future[None] = system.loop.create_future()
         self._next_full_scan = 0.0  # on the monotonic clock
-        self._scan_seconds = min(SCAN_SECONDS, system.claims.lease_seconds) if system.claims else SCAN_SECONDS
+        self._scan_seconds = min(SCAN_SECONDS, self._storage.lease_seconds)
         self._grace_end = system.clock.monotonic() + SPAWN_SECONDS
 
     async def serve(self, keyed: Cell, wake: Callable[[str], object]) -> None:
@@ -154,10 +150,10 @@ class MarkScanner:
         clock, woken_count = self._system.clock, 0
         while True:
             while (key := schedule.pop_due(clock.time())) is not None:
-                if key.startswith(CALL_PREFIX):
-                    self._answer_call(*key.removeprefix(CALL_PREFIX).removesuffix("/").split("/", 1))
-                else:
+                if not key.startswith(CALL_PREFIX):
                     self._wake_ancestors(key)
+                elif self._storage.answer_call is not None:
+                    self._storage.answer_call(*key.removeprefix(CALL_PREFIX).removesuffix("/").split("/", 1))
                 woken_count += 1
                 if woken_count % NOTIFICATIONS_PER_TURN == 0:
                     await asyncio.sleep(0)
@@ -165,17 +161,6 @@ class MarkScanner:
             seconds = remaining if first is None else min(remaining, max(0.0, first[0] - clock.time()))
             if await wait_until_done(clock, seconds, [self._rescan]) or seconds == remaining:
                 return
-
-    def _answer_call(self, node: str, keyed_path: str) -> None:
-        async def connect(claims: Claims) -> None:
-            with suppress(StoreFailed):  # The next scan finds the call again.
-                is_reached = node == self._system.name or await self._system._connect_to(node)
-                if is_reached or await claims.addresses.find(node) is None:
-                    self._journal.write(Change(build_call(node, keyed_path).key, b""))
-
-        claims, keyed = self._system.claims, self._system.cells.get(keyed_path)
-        if claims is not None and keyed is not None and keyed_path in claims.keyed_paths:
-            start_background(keyed, connect(claims), f"connect to {node}")
 
     def _wake_ancestors(self, state_key: str) -> None:
         key, is_served = state_key, False
@@ -187,16 +172,17 @@ class MarkScanner:
                 if state_key.endswith(TOPIC_SUFFIX) and (cell := self._system.cells.get(f"{key}/{name}")) is not None:
                     cell.signal(partial(_drop_unused_topic_mark, state_key))
         # Other systems of a shared store, or other processes of one parent, may have the ``Keyed``.
-        is_alone = self._system.claims is None and not self._system.state_keys
+        is_alone = self._system.placement is None and not self._storage.state_keys
         if not is_served and is_alone and self._system.clock.monotonic() >= self._grace_end:
             event = "stored work is due, but no Keyed is spawned under its name"
             warn_once(event, state_key.partition("/")[0], actor=state_key.rstrip("/"))
 
 
-async def wake_marked_keys(keyed: Cell, journal: Journal, wake: Callable[[str], object]) -> None:
+async def wake_marked_keys(keyed: Cell, wake: Callable[[str], object]) -> None:
     """Until cancelled, let the scanner of the system start the due keys of ``keyed`` by calling ``wake``."""
+    journal = require_storage(keyed.system).journal
     if journal.mark_scanner is None:
-        journal.mark_scanner = MarkScanner(keyed.system, journal)
+        journal.mark_scanner = MarkScanner(keyed.system)
     await journal.mark_scanner.serve(keyed, wake)
 
 
@@ -220,12 +206,11 @@ def _drop_unused_topic_mark(state_key: str, cell: Cell) -> None:
     nearest = path
     while nearest not in system.cells:
         nearest = nearest.rpartition("/")[0]
-    owner = system.cells[nearest]
-    actor: Any = owner.actor
-    if owner.state is not State.RUNNING or not (system.claims and system.journal and system.claims.holds(cell)):
+    owner, storage = system.cells[nearest], require_storage(system)
+    if owner.state is not State.RUNNING or not (system.placement and system.placement.holds(cell)):
         return
-    if not (hasattr(actor.context, "_topic_store") if nearest == path else isinstance(owner.spec.factory, Keyed)):
-        system.journal.write(Change(format_mark_key(0.0, state_key), b""))
+    if not (storage.topics.get(path) is owner.actor if nearest == path else isinstance(owner.spec.factory, Keyed)):
+        storage.journal.write(Change(format_mark_key(0.0, state_key), b""))
 
 
 def _format_bucket(time: float) -> str:

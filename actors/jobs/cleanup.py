@@ -133,7 +133,7 @@ class Cleanup:
         # The attributes of a killed worker do not outlive the job, but they last until its ``stop`` has returned.
         _wait_until(lambda: cell.state in (State.RUNNING, State.DEAD), math.inf)
         if cell.state is State.DEAD:
-            cell.receive = lambda _: None  # The handler refers to the instance.
+            cell.forget_handler()
         for seconds in RELEASE_PAUSES_SECONDS:
             time.sleep(seconds)
             if killed := list(filter(Program.has_handle, killed)):

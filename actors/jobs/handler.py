@@ -1,59 +1,55 @@
 """Wraps the handler of a pool's worker, to report when each job begins, occupies the event loop and ends."""
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Coroutine
 from itertools import pairwise
 from traceback import walk_tb
 from typing import Any
 
 from actors._core.abandon import ABANDONED
 from actors._core.cell import Cell
+from actors._core.interceptors import Handler, Interceptor
 from actors._core.owned import Later
 from actors.call import read_call
 from actors.errors import Refused
 from actors.log import LIBRARY_DIRECTORY
+from actors.processes.timing import JobLedger
 
 ANYIO_THREAD_CALL = "run_sync_in_worker_thread"
 
 
-class JobHandler:
-    """Replaces the handler of the running instance of ``cell``, and reports to the ledger of this process."""
+class JobHandler(Interceptor):
+    """Attaches itself to the running instance of ``cell``, and reports to the ledger of this process."""
 
-    def __init__(self, cell: Cell, job_seconds: float) -> None:
+    def __init__(self, cell: Cell, job_seconds: float, ledger: JobLedger) -> None:
         self.cell = cell
-        self.handler = cell.receive
+        self._ledger = ledger
         self.deadline = 0.0
         """The earliest time at which the current job can reach its limit, unless its wait has used up the allowance."""
         self._job_seconds = job_seconds
         self._step_began = 0.0
-        actor: Any = cell.actor
-        actor.context._job_handler, cell.receive = self, self.receive
+        assert cell.actor is not None, "the worker runs"
+        cell.actor.context._attach(self)
 
-    async def receive(self, message: Any, wrapper: Callable[[Any], Any] | None = None) -> Any:
-        """``wrapper`` takes the place of the handler for a stream."""
+    async def receive(self, inner: Handler, message: Any) -> Any:
         frame = self.cell.frame
         if frame is None or not read_call(frame[1])[0]:  # A pool sends each job as an ask.
-            return await (wrapper or self.handler)(message)
+            return await inner(message)
         self.deadline = self.cell.system.clock.monotonic() + self._job_seconds
         self.begin_job()
-        return await JobSteps(self, (wrapper or self.handler)(message).__await__())
+        return await JobSteps(self, inner(message))
 
     def begin_job(self) -> None:
-        self.cell.system._job_ledger.record_begin(self.cell.path)
+        self._ledger.record_begin(self.cell.path)
 
     def begin_step(self) -> None:
         self._step_began = self.cell.system.clock.monotonic()
 
     def end_step(self) -> None:
-        system = self.cell.system
-        system._job_ledger.record_blocking([self.cell.path], system.clock.monotonic() - self._step_began)
+        self._ledger.record_blocking([self.cell.path], self.cell.system.clock.monotonic() - self._step_began)
 
     def end_job(self, interruption: BaseException | None) -> None:
-        self.cell.system._job_ledger.record_end(self.cell.path, was_waiting_for_thread(interruption))
-
-    def send_progress(self, value: Any) -> bool:
-        """Returns False if the value must be sent as a message."""
-        return False
+        self._ledger.record_end(self.cell.path, was_waiting_for_thread(interruption))
 
 
 class JobSteps(Coroutine[Any, Any, Any]):
@@ -61,7 +57,7 @@ class JobSteps(Coroutine[Any, Any, Any]):
 
     def __init__(self, handler: JobHandler, steps: Any) -> None:
         self._handler = handler
-        self._steps = steps
+        self._steps = steps if isinstance(steps, Coroutine) else steps.__await__()
 
     def send(self, value: Any = None) -> Any:
         return self._run_step(self._steps.send, value)

@@ -8,7 +8,6 @@ import socket
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -17,6 +16,8 @@ import msgpack
 
 from actors._core.abandon import ABANDONED
 from actors._core.cell import Cell
+from actors._core.interceptors import Handler
+from actors._core.runtime import Runtime
 from actors.call import read_call
 from actors.errors import Refused
 from actors.jobs.cleanup import JobScope, ProcessJobs
@@ -26,10 +27,10 @@ from actors.log import warn_once
 from actors.message import Progress
 from actors.processes import channel
 from actors.processes.placement import SPAWNER
-from actors.processes.timing import NOT_ADMITTED, Admission
+from actors.processes.timing import NOT_ADMITTED, Admission, JobLedger
 from actors.processes.worker_probe import find_task_owner
 from actors.remoting.ref import MAX_WIRE_SECONDS
-from actors.system import System
+from actors.remoting.remoting import Remoting
 
 SAMPLE_SECONDS = 0.05
 
@@ -51,7 +52,8 @@ class JobMonitor:
         self._job_counts: Counter[str] = Counter()  # of the pools with a limit
         self._admission = Admission.OPEN
 
-    def add_worker(self, system: System, cell: Cell, job_seconds: float) -> None:
+    def add_worker(self, cell: Cell, job_seconds: float) -> None:
+        system = cell.system
         if not self.has_workers:
             self.has_workers = True
             track_programs()
@@ -59,7 +61,7 @@ class JobMonitor:
             threading.Thread(
                 target=system.loops.run_blocking, args=("job timing", sample), name="time jobs", daemon=True
             ).start()
-        MonitoredHandler(cell, job_seconds, self, system)
+        MonitoredHandler(cell, job_seconds, self)
 
     def interrupt_job(self, cell: Cell) -> None:
         if (job := self.jobs.running.get(cell)) is not None:
@@ -69,7 +71,7 @@ class JobMonitor:
         while any(path in (None, each.job.cell.path) and not each.has_killed for each in self.jobs.cleanups.copy()):
             await asyncio.tasks.sleep(SAMPLE_SECONDS)
 
-    def count_job(self, system: System, pool: str) -> None:
+    def count_job(self, system: Runtime, pool: str) -> None:
         """Retire the process if the job that begins is the last one that ``pool`` allows."""
         self._job_counts[pool] += 1
         if self._job_counts[pool] >= self.job_limits[pool]:
@@ -78,7 +80,7 @@ class JobMonitor:
                 event = "a worker process is not replaced after jobs_per_process jobs, because it runs other actors"
                 warn_once(event, pool, pool=pool, node=system.name, remedy="give the pool processes of its own")
 
-    def report_admission(self, system: System) -> Admission:
+    def report_admission(self, system: Runtime) -> Admission:
         """Decide whether the process takes new jobs, and tell the parent of a change."""
         with self._send_lock:
             pausing_pools = {cleanup.job.pool for cleanup in self.jobs.cleanups.copy() if cleanup.pauses_jobs}
@@ -91,7 +93,7 @@ class JobMonitor:
                 self.send(channel.ADMISSION, admission)
             return admission
 
-    def _serves_only_one_of(self, system: System, pools: set[str]) -> bool:
+    def _serves_only_one_of(self, system: Runtime, pools: set[str]) -> bool:
         """Whether all actors of the process are workers of a single one of ``pools``, or their descendants."""
         if not pools:
             return False
@@ -102,7 +104,7 @@ class JobMonitor:
         with self._send_lock, suppress(OSError):  # The parent is gone.
             self._socket.sendall(msgpack.packb(report))
 
-    def _sample_forever(self, system: System, requests: msgpack.Unpacker) -> None:
+    def _sample_forever(self, system: Runtime, requests: msgpack.Unpacker) -> None:
         poller = select.poll()
         poller.register(self._socket, select.POLLIN)
         sampled_at = time.monotonic()
@@ -120,7 +122,7 @@ class JobMonitor:
                     for path in filter(None, requests):
                         _revoke_job(system.cells.get(path))
 
-    def _list_busy_actors(self, system: System) -> list[str]:
+    def _list_busy_actors(self, system: Runtime) -> list[str]:
         """The placed actor whose code runs now, or that of a descendant, and the workers whose asks wait for it."""
         owner = find_task_owner(system, asyncio.current_task(system.loop))
         if owner is None:
@@ -132,17 +134,18 @@ class JobMonitor:
 class MonitoredHandler(JobHandler):
     """The handler of a pool's worker in a worker process."""
 
-    def __init__(self, cell: Cell, job_seconds: float, monitor: JobMonitor, system: System) -> None:
-        super().__init__(cell, job_seconds)
+    def __init__(self, cell: Cell, job_seconds: float, monitor: JobMonitor) -> None:
+        super().__init__(cell, job_seconds, JobLedger(cell.system.clock))
         self._monitor = monitor
-        self._parent = system.remoting.gateway
-        self._system = system
+        self._system = cell.system
+        remoting = cell.system.find_extension(Remoting)
+        self._parent = None if remoting is None else remoting.gateway
         self.is_revoked = False
 
-    async def receive(self, message: Any, wrapper: Callable[[Any], Any] | None = None) -> Any:
+    async def receive(self, inner: Handler, message: Any) -> Any:
         if self.cell in self._monitor.jobs.running:  # A pool asks only idle workers, so this message is not a job.
-            return await (wrapper or self.handler)(message)
-        return await super().receive(message, wrapper)
+            return await inner(message)
+        return await super().receive(inner, message)
 
     def begin_job(self) -> None:
         if self.is_revoked:
@@ -187,9 +190,10 @@ class MonitoredHandler(JobHandler):
         return True
 
 
-def _revoke_job(cell: Any) -> None:
-    with suppress(AttributeError):  # The worker has ended.
-        cell.actor.context._job_handler.is_revoked = True
+def _revoke_job(cell: Cell | None) -> None:
+    actor = None if cell is None else cell.actor
+    if actor is not None and (handler := actor.context._find_interceptor(MonitoredHandler)) is not None:
+        handler.is_revoked = True
 
 
 def _find_placed_path(path: str) -> str:

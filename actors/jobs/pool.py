@@ -23,7 +23,7 @@ from actors.errors import AskTimeout, Refused, StartFailed
 from actors.exit import Exit
 from actors.jobs.handler import JobHandler
 from actors.message import Ask, Progress, Streamed, Tell
-from actors.processes.placement import Placed
+from actors.processes.placement import Placed, find_ledger
 from actors.processes.timing import NOT_ADMITTED, Admission, JobLedger, JobRun
 from actors.ref import Down, Ref
 from actors.supervision import ChildSpec, Intensity, Keyed, child, omit_key, temporary
@@ -230,7 +230,7 @@ class Pool(Actor):
         if cell is not None and isinstance(cell.actor, Placed):
             self._join_ledger(cell, *cell.actor.join_job_ledger())
         elif cell is not None and cell.state is State.RUNNING:
-            JobHandler(cell, self._pool_job_seconds)
+            JobHandler(cell, self._pool_job_seconds, self.context.system._job_ledger)
             self._join_ledger(cell, self.context.system._job_ledger, worker.path)
         self._release_worker(worker)
 
@@ -253,7 +253,7 @@ class Pool(Actor):
             return self._spec
         counts = Counter(node for cell in manager.children.values() for node in cell.spec.nodes)
         peers = self.context.system.remoting.peers
-        ledgers = {node: peers[node].job_ledger for node in nodes if node in peers}
+        ledgers = {node: find_ledger(peers[node]) for node in nodes if node in peers}
         usable = {node for node, ledger in ledgers.items() if not ledger or ledger.admission is not Admission.RETIRING}
         node = min(nodes, key=lambda node: (node not in usable, counts[node]))
         return msgspec.structs.replace(self._spec, nodes=(node,))

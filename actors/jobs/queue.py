@@ -70,7 +70,7 @@ class Jobs(Pool):
         for job in self._table.jobs.values():
             for correlation in job.waiting_asks:
                 cell.system.answer_down(correlation, cell, exit)
-            if not job.record.state.ended and (job.message is not None or cell.system.journal is None):
+            if not job.record.state.ended and (job.message is not None or self.context.system.journal is None):
                 job.report_loss(cell.system, cell.path)
         if self._table.store is not None and exit.reason != MOVED:
             self._table.store.close()

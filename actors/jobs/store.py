@@ -6,7 +6,7 @@ from actors._core.cell import Cell
 from actors.durable.journal import Journal, JournalEntry
 from actors.durable.key import state_key
 from actors.durable.schedule import Schedule
-from actors.durable.store import Change
+from actors.durable.store import RATE_PREFIX, Change
 from actors.durable.stranded import (
     belongs_to_one_system,
     record_left_jobs,
@@ -17,9 +17,6 @@ from actors.durable.wakeups import Wakeup, WakeupMark
 from actors.errors import StoreFailed
 from actors.exit import CRASHED, Exit
 from actors.jobs.job import JobRecord
-
-RATE_PREFIX = "//rate/"
-"""Precedes the key under which a ``Jobs`` actor with a rate limit stores when its last job began."""
 
 
 class JobStore:

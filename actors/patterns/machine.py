@@ -113,7 +113,8 @@ class StateMachine(Actor):
 
     def _signal_overdue_timeout(self) -> None:
         """Handle a timeout that expired while no instance ran before the waiting messages, as an alarm would be."""
-        stored, cell = self.context._require_saver().reminders.records.get(STATE_TIMEOUT), self.context._cell
+        reminders: Any = self.context._require_saver().reminders
+        stored, cell = reminders.records.get(STATE_TIMEOUT), self.context._cell
         # After a crash, the reminder delivers the timeout, because the reminder backs off if the handler crashes again.
         if stored is not None and stored.due <= self.context.clock.time() and not (stored.failures or cell.restarts):
             self._number += 1

@@ -11,7 +11,7 @@ from typing import Any, Self
 from actors._core import current
 from actors._core.cell import State
 from actors._core.owned import start_background
-from actors._core.tasks.support import schedule_task
+from actors._core.scheduling import schedule_task
 from actors.log import log
 
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from actors.durable.journal import JournalEntry, wait_for_commit
+from actors.durable.storage import require_storage
 from actors.durable.store import Change
 from actors.durable.subscriptions import Record, format_ticket_key
 from actors.durable.wakeups import TOPIC_SUFFIX, Wakeup, WakeupMark, build_call
@@ -46,7 +47,8 @@ class TopicStore:
         self.records: dict[Ref[Any], Record] = {}
         """By the ref at which the subscriber is reached. A shared key is reached on any system with its ``Keyed``."""
         self._key_refs: dict[str, Ref[Any]] = {}  # those of the shared keys, by path
-        context._topic_store = self
+        assert self._actor is not None
+        require_storage(system).topics[context.path] = self._actor
 
     async def load(self) -> None:
         """Raises ``StoreFailed``."""
@@ -90,7 +92,7 @@ class TopicStore:
         """Whether the node of ``ref`` runs a ``Keyed`` actor above ``ref`` whose keys are shared."""
         keyed_path = ref.path.rpartition("/")[0]
         if ref.node == self._system.name:
-            return keyed_path in self._claims.keyed_paths
+            return keyed_path in self._system.remoting.keyed_paths
         peer = self._system.remoting.peers.get(ref.node)
         return peer is not None and keyed_path in peer.sharing.offered_paths
 

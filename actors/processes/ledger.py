@@ -5,6 +5,7 @@ import math
 import socket
 from collections.abc import Callable
 from contextlib import suppress
+from typing import Any
 
 import msgpack
 
@@ -13,6 +14,7 @@ from actors.encoding.supplement import split_record
 from actors.message import Progress
 from actors.processes import channel
 from actors.processes.timing import Admission, JobLedger, JobRun
+from actors.ref import Ref
 
 SILENCE_SECONDS = 2.0
 """How long an overdue job is spared while its process does not report, and no other job is known to be the cause."""
@@ -22,6 +24,9 @@ MAX_READS = 16
 
 class ProcessLedger(JobLedger):
     """Reads the reports of a ``JobMonitor``."""
+
+    end_if_blocked: Callable[[Ref[Any], Ref[Any], float], asyncio.Task[None]]
+    """That method of the ``NodeProcess``."""
 
     def __init__(self, system: Runtime, parent_socket: socket.socket, marker: channel.StepMarker) -> None:
         super().__init__(system.clock)

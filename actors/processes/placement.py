@@ -13,7 +13,7 @@ import asyncio
 import math
 from collections import Counter
 from collections.abc import Callable, Coroutine
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, Protocol, cast
 
 import msgspec
 
@@ -36,8 +36,8 @@ from actors.supervision import Keyed, Restart, should_restart_after
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
+    from actors.processes.ledger import ProcessLedger
     from actors.remoting.peer import Peer
-    from actors.system import System
 
 SPAWNER = "spawner"
 """The path of the spawner on nodes that accept placed actors."""
@@ -123,8 +123,8 @@ class Placed(Actor):
         peer = await system.remoting.wait_for_peer(self._node, CONNECT_SECONDS)
         spawner = system.ref(SPAWNER, self._node)
         spec, pool = cell.spec, None
-        if peer.job_ledger is not None:
-            self._stand_ins = peer.job_ledger.stand_ins
+        if (ledger := find_ledger(peer)) is not None:
+            self._stand_ins = ledger.stand_ins
             self._stand_ins.add(cell.path)
             pool = cell.parent and cell.parent.actor
         place = Place(
@@ -134,7 +134,7 @@ class Placed(Actor):
             spec.restart,
             spec.stop_seconds,
             spec.later,
-            _find_state_key(cell),
+            "" if system.storage is None else _find_state_key(cell),
             self._kwargs,
             getattr(pool, "_pool_job_seconds", None),
             cell.path.rpartition("/")[0] if getattr(pool, "_pool_worker_factory", None) is spec.factory else "",
@@ -207,21 +207,21 @@ class Placed(Actor):
         """For the worker of a pool: the ledger that times its jobs, and the worker's path in that ledger."""
         assert self._placement is not None, "only a started worker gets a job"
         peer, actor = self._placement
-        if peer.job_ledger is None:  # The node is the worker process of another system.
+        if (ledger := find_ledger(peer)) is None:  # The node is the worker process of another system.
             return JobLedger(self.context.clock), actor.path
-        peer.job_ledger.has_workers = True
-        return peer.job_ledger, actor.path
+        ledger.has_workers = True
+        return ledger, actor.path
 
     def enforce_deadline(self, deadline: float) -> asyncio.Task[None] | None:
         """For a killed worker of a pool: end the worker's process if the job still blocks it after ``deadline``."""
         assert self._placement is not None, "only a started worker gets a job"
         peer, actor = self._placement
-        if not peer.alive or peer.end_if_blocked is None or peer.job_ledger is None:
+        if not peer.alive or (ledger := find_ledger(peer)) is None:
             return None
-        peer.job_ledger.revoke_job(actor.path)  # The job may still wait for a process that another actor blocks.
+        ledger.revoke_job(actor.path)  # The job may still wait for a process that another actor blocks.
         for correlation in [correlation for correlation, ref in peer.asked.items() if ref == actor]:
             peer.withdraw_ask(correlation)
-        return peer.end_if_blocked(self.context.ref, actor, deadline)
+        return ledger.end_if_blocked(self.context.ref, actor, deadline)
 
     async def _count_handled_on_node(self, seconds: float, timers: bool) -> int | None:
         """Ask the other node how many messages the actor has handled, for ``drain``; None if the actor is busy.
@@ -254,9 +254,12 @@ class Placed(Actor):
         self.context.end(Exit(reason, f"it ended on {self._node}: {down.reason} {down.message}".rstrip()))
 
 
+def find_ledger(peer: Peer) -> ProcessLedger | None:
+    """The ledger of ``peer``, if it is a worker process of this system."""
+    return cast("ProcessLedger | None", peer.process)
+
+
 def _find_state_key(cell: Cell) -> str:
-    if cell.system.journal is None:
-        return ""
     from actors.durable.key import state_key  # needed only with a store
 
     try:
@@ -317,7 +320,7 @@ class JobObserver(Protocol):
     job_limits: dict[str, int]
     """``Place.jobs_per_process``, by the path of the pool."""
 
-    def add_worker(self, system: System, cell: Cell, job_seconds: float) -> None: ...
+    def add_worker(self, cell: Cell, job_seconds: float) -> None: ...
 
     def interrupt_job(self, cell: Cell) -> None:
         """Called before ``cell`` is killed."""
@@ -414,7 +417,7 @@ class Spawner(Actor):
             raise Refused("not placed", str(error)) from error
         cell = self._find_placed_cell(message.owner)
         if message.job_seconds is not None and self._jobs and cell and cell.state is State.RUNNING:
-            self._jobs.add_worker(self.context.system, cell, message.job_seconds)
+            self._jobs.add_worker(cell, message.job_seconds)
         self.context.watch(message.owner)
         return ref
 
@@ -426,9 +429,10 @@ class Spawner(Actor):
         owner = message.owner
         name = _name_placed_actor(owner)
         path = f"{self.context.path}/{name}"
-        self.context.system.state_keys[path] = message.state
-        if message.is_key:
-            self.context.system.placed_keys.add(path)
+        if (storage := self.context.system.storage) is not None:
+            storage.state_keys[path] = message.state
+            if message.is_key:
+                storage.placed_keys.add(path)
         if self._jobs is not None:
             self._jobs.pools[path] = message.pool
             if message.jobs_per_process is not msgspec.UNSET:
@@ -467,8 +471,9 @@ class Spawner(Actor):
             self._forget_path(ref.path)
 
     def _forget_path(self, path: str) -> None:
-        self.context.system.state_keys.pop(path, None)
-        self.context.system.placed_keys.discard(path)
+        if (storage := self.context.system.storage) is not None:
+            storage.state_keys.pop(path, None)
+            storage.placed_keys.discard(path)
         self._owners.pop(path, None)
         if self._jobs is not None:
             self._jobs.pools.pop(path, None)

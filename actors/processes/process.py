@@ -69,15 +69,14 @@ class WorkerSettings(msgspec.Struct, frozen=True):
     limits: Limits
     store: str
     """The path of the actor through which the parent's store is reached; empty without one."""
-    log_descriptor: int | None = None
-    """File descriptor of the socket for log records. A parent that started before an upgrade has none."""
-    probe_descriptor: int | None = None
-    """File descriptor of the socket of ``worker_probe``, if the parent has one."""
-    tolerates_silence: bool = False
+    log_descriptor: int
+    probe_descriptor: int
+    """File descriptor of the socket of ``worker_probe``."""
+    tolerates_silence: bool
     """Whether ``limits.silence_seconds`` does not apply to the parent."""
-    job_descriptors: tuple[int, int] | None = None
-    """File descriptors of the socket and the marker of ``jobs.channel``, if the parent has them."""
-    max_change_bytes: float | None = None
+    job_descriptors: tuple[int, int]
+    """File descriptors of the socket and the marker of ``channel``."""
+    max_change_bytes: float | None
     """The largest change that the parent's store takes, if there is a limit."""
 
 
@@ -191,9 +190,9 @@ class NodeProcess(Actor):
             jobs.admission = Admission.OPEN  # The pool starts its workers again.
 
     def _prepare_peer(self, peer: Peer) -> None:
-        peer.related, peer.end_if_blocked = True, self.end_if_blocked
         assert self._jobs is not None, "the process has started"
-        peer.job_ledger, self._jobs.is_connected = self._jobs, lambda: peer.alive
+        peer.process, self._jobs.is_connected = self._jobs, lambda: peer.alive
+        self._jobs.end_if_blocked = self.end_if_blocked
         if not limits_silence_of_workers(self.context.system.remoting.limits):
             peer.connection.session.silence_seconds = math.inf
 

@@ -79,7 +79,7 @@ def find_task_owner(system: Runtime, task: asyncio.Task[Any] | None) -> Cell | N
     if task is None:
         return None
     owners = (cell for cell in list(system.cells.values()) if task is cell.worker or task in (cell.tasks or ()))
-    if (owner := next(owners, None)) is not None:  # Any use of a hook task would initialize it in this thread.
+    if (owner := next(owners, None)) is not None:
         return owner
     creator = task.get_context().get(current.actor)  # as of a task of ``asyncio.gather``
     return creator and system.cells.get(creator.path)

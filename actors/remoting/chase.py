@@ -34,7 +34,7 @@ MAX_HOPS = 64
 class ChasePeer(AskOrigin, Protocol):
     """A connected node: ``Peer``."""
 
-    related: bool
+    process: object
 
     def write(self, data: bytes) -> None: ...
 
@@ -176,7 +176,7 @@ def _list_awaited_asks(system: Runtime, cell: Cell) -> Iterator[tuple[int, Cell 
 def _send_chase(nodes: ChasePeers, chase: Chase, source: ChasePeer | None) -> None:
     """Send ``chase`` to the node of its target. A chase from ``source`` is relayed between worker processes only."""
     peer = nodes.peers.get(chase.target.partition("/")[0])
-    if source is not None and not (source.related and peer is not None and peer.related):
+    if source is not None and (source.process is None or peer is None or peer.process is None):
         return
     peer = peer or nodes.gateway
     if peer is not None and peer.alive and chase.hops < MAX_HOPS:

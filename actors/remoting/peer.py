@@ -29,7 +29,6 @@ from actors.trace import Trace
 if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors._core.runtime import Runtime
-    from actors.processes.ledger import ProcessLedger
     from actors.remoting.connection import NodeConnection
 
 STATUSES = (OK, REFUSED, DOWN, TIMEOUT, FULL, CYCLE)
@@ -52,12 +51,8 @@ class Peer:
         self.node = hello.node
         self.incarnation = hello.incarnation
         self.alive = True
-        self.related = False
-        """Whether it is a worker process of this node."""
-        self.end_if_blocked: Callable[[Ref[Any], Ref[Any], float], asyncio.Task[None]] | None = None
-        """Only for a worker process: ``NodeProcess.end_if_blocked``."""
-        self.job_ledger: ProcessLedger | None = None
-        """Only for a worker process."""
+        self.process: object = None
+        """If the peer is a worker process of this node, what its owner keeps about it."""
         self.frame_bytes = min(hello.frame, limits.frame_bytes)
         """The largest frame that both sides accept."""
         self.asked: dict[int, Ref[Any]] = {}
@@ -356,7 +351,7 @@ class Peer:
         """The ref of an actor on another node. Relays only between worker processes of this node."""
         node, _, path = name.removeprefix("/").partition("/")
         other = self._nodes.peers.get(node)
-        if not self.related or (other is not None and not other.related):
+        if self.process is None or (other is not None and other.process is None):
             return Ref(self._system, name)  # There is no such path, as it begins with a slash.
         return self._system.ref(path, node)
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
 
+from actors._core.extensions import Extension
 from actors._core.lifecycle import wait_until_done
 from actors.log import log
 from actors.remote_errors import ConnectionViolation, Unreachable
@@ -59,7 +60,7 @@ class OnDemandConnector(Protocol):
     async def connect(self, node: str) -> Peer | None: ...
 
 
-class Remoting:
+class Remoting(Extension):
     """Created with its system; costs nothing until it listens or connects."""
 
     def __init__(self, system: Runtime, network: Network, limits: Limits) -> None:
@@ -81,6 +82,8 @@ class Remoting:
         """The dials in progress to other nodes of a shared store, by address. All keys of a node wait for one dial."""
         self.connector: OnDemandConnector | None = None
         """Set once a node with a shared store listens."""
+        self.keyed_paths: set[str] = set()
+        """The ``Keyed`` actors of this node whose keys are shared."""
         self.draining = False
         """Whether this node has told its peers that it takes no new keys."""
         self.leaving = False
@@ -165,6 +168,12 @@ class Remoting:
                 raise Unreachable(node, seconds, "the connection was lost at once")
         return peer
 
+    def announce_keyed(self, path: str, *, is_running: bool) -> None:
+        """Tell all present and future peers whether this node runs a ``Keyed`` actor with shared keys."""
+        (self.keyed_paths.add if is_running else self.keyed_paths.discard)(path)
+        for peer in self.peers.values():
+            peer.sharing.announce_keyed(path, is_running)
+
     def announce_drain(self) -> None:
         """Tell all present and future peers that this node takes no new keys."""
         self.draining = True
@@ -216,6 +225,9 @@ class Remoting:
         for peer in self.peers.values():
             if correlation in peer.asked:
                 peer.withdraw_ask(correlation)
+
+    def has_work(self) -> bool:
+        return self.has_queued_messages() or self.has_forwarded_asks()
 
     def has_queued_messages(self) -> bool:
         """Whether messages for other nodes wait for a connection or for credit."""
@@ -307,7 +319,7 @@ class Remoting:
         peer = self.peers[node] = Peer(self.system, self, self.limits, connection, hello)
         if connection in self._preparations:
             self._preparations[connection](peer)
-        for path in sorted(self.system.claims.keyed_paths) if self.system.claims is not None else ():
+        for path in sorted(self.keyed_paths):
             peer.sharing.announce_keyed(path, True)
         if self.draining:
             peer.sharing.announce_drain()

@@ -20,7 +20,6 @@ from actors.sharding.addresses import NodeAddresses
 if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors._core.runtime import Runtime
-    from actors.codec import Frame
 
 RENEWALS = 4
 """Renewals in the time of a lease. The actors end when the last quarter of it begins."""
@@ -52,10 +51,6 @@ class Claims:
         self._lease: object | None = object()  # None from its loss until the next one begins
         self._renewed_at = 0.0  # when the last successful renewal began
         self.lease_seconds = session.lease_seconds
-        self.keyed_paths: set[str] = set()
-        """The ``Keyed`` actors of this system whose keys are shared."""
-        self.postpone_stream: Callable[[Cell, Frame], bool] | None = None
-        """During a drain: keeps a new stream of an actor for the next holder of its key, or returns False."""
         self.addresses = NodeAddresses(system.name, session, address, system.loops)
 
     def start(self) -> None:

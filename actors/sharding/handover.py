@@ -16,15 +16,16 @@ from typing import TYPE_CHECKING
 
 from actors._core.cell import Cell, Instance, State
 from actors._core.drain import POLL_SECONDS, has_work, walk_subtree
+from actors._core.extensions import Extension
 from actors._core.keyed import KeyedRestartManager
 from actors.log import log
 from actors.remoting.sharing import get_keyed_path
+from actors.sharding.draining import DrainingKey
 
 if TYPE_CHECKING:
     from actors.codec import Frame
     from actors.remoting.remoting import Remoting
     from actors.sharding.claims import Claims
-    from actors.sharding.draining import DrainingKey
 
 FINISH_SECONDS = 2.0
 """How long the ``later`` replies and the children of a key may delay its move, and thereby its queued messages."""
@@ -32,7 +33,7 @@ RELAY_SECONDS = 5.0
 """How long a stopped node stays connected for the replies and streams that it awaits from other nodes."""
 
 
-class Handover:
+class Handover(Extension):
     """The steps that a shared store adds to the stop of a system."""
 
     def __init__(self, remoting: Remoting, claims: Claims) -> None:
@@ -42,11 +43,11 @@ class Handover:
         self._clock = remoting.clock
         self._finishing: dict[Cell, tuple[Instance | None, float]] = {}  # the paused instance, and when it must end
         self._draining: dict[Cell, DrainingKey] = {}
+        self._stop_deadline = 0.0
 
     def begin_drain(self) -> None:
         """Until ``begin``, each key that has an heir moves as soon as its running work has ended."""
         self._remoting.announce_drain()
-        self._claims.postpone_stream = self._postpone_stream
         self._system.loops.start("handover", self._keep_draining_keys, "drain keys")
 
     def has_work(self) -> bool:
@@ -58,6 +59,8 @@ class Handover:
 
         A peer that stops at the same time may have handed them over, and cannot take them back.
         """
+        if not self._remoting.peers:
+            return True
         self.begin()
         await self._poll(lambda: not self._awaits_confirmations(), deadline)
         return await self._poll(lambda: not self._has_queued_tells(), deadline)
@@ -66,14 +69,15 @@ class Handover:
         """Announce the stop, once. Until the system has stopped, each key moves as soon as it has an heir."""
         if self._remoting.leaving:
             return
-        self._claims.postpone_stream = None
         for cell in list(self._draining):
             self._draining.pop(cell).close()
         self._remoting.announce_leave()
         self._system.loops.start("handover", self._keep_moving_keys, "hand over keys")
 
-    async def wait_for_keys(self, deadline: float) -> None:
+    async def hand_over(self, deadline: float, stop_deadline: float) -> None:
         """Wait until the keys that have an heir, and the messages that were queued for them, have left this node."""
+        self._stop_deadline = stop_deadline
+        self.begin()
         await self._poll(lambda: not self._awaits_confirmations() and not self._holds_movable_keys(), deadline)
         queued = self._select_movable(cell for cell in self._system.cells.values() if len(cell.box))
 
@@ -85,8 +89,9 @@ class Handover:
         if not await self._poll(have_messages_left, deadline):
             log.warning("the system stops before its keys have moved", system=self._system.name)
 
-    async def wait_for_peers(self, deadline: float) -> None:
-        """Wait until closing the connections loses no message. Call it when the actors have stopped."""
+    async def stop(self) -> None:
+        """Wait until closing the connections loses no message."""
+        deadline = self._stop_deadline
         self._remoting.refuse_connections()
         await self._poll(self._are_connections_idle, min(deadline, self._clock.monotonic() + RELAY_SECONDS))
         self._remoting.announce_leave()  # Closing a socket can discard what the other side has not read yet.
@@ -105,12 +110,12 @@ class Handover:
 
     def _track_key(self, cell: Cell) -> DrainingKey:
         if cell not in self._draining:
-            from actors.sharding.draining import DrainingKey  # needed only with a shared store
-
             self._draining[cell] = DrainingKey(cell)
         return self._draining[cell]
 
-    def _postpone_stream(self, cell: Cell, frame: Frame) -> bool:
+    def postpone_stream(self, cell: Cell, frame: Frame) -> bool:
+        if not self._remoting.draining or self._remoting.leaving:
+            return False
         is_movable = self._claims.holds(cell) and self._remoting.list_heirs(get_keyed_path(cell))
         return bool(is_movable) and self._track_key(cell).postpone_stream(frame)
 
@@ -144,7 +149,7 @@ class Handover:
         return bool(self._select_movable(self._claims.iter_held()))
 
     def _has_queued_tells(self) -> bool:
-        paths = self._claims.keyed_paths
+        paths = self._remoting.keyed_paths
         return any(get_keyed_path(cell) in paths for cell in self._system.cells.values() if cell.box.has_tells())
 
     def _awaits_confirmations(self) -> bool:

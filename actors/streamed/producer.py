@@ -7,10 +7,11 @@ from typing import Any
 
 from actors._core.asks import OK
 from actors._core.cell import Cell
+from actors._core.interceptors import Saver
 from actors._core.owned import ELSEWHERE, Later
 from actors.call import PLAIN, read_call
 from actors.errors import UNHANDLED, Refused
-from actors.log import log
+from actors.log import warn_once
 from actors.streamed.slot import WINDOW_BYTES, WINDOW_ITEMS, ItemSink, get_item_codec
 
 TURN_SECONDS = 0.001
@@ -20,42 +21,31 @@ CONGESTION_SECONDS = 0.01
 
 async def receive_streamed(cell: Cell, message: Any) -> Any:
     """Takes the place of the actor's handler for a message that opens a stream."""
-    actor: Any = cell.actor
-    claims = cell.system.claims
-    if claims is not None and claims.postpone_stream and cell.frame and claims.postpone_stream(cell, cell.frame):
+    assert cell.actor is not None, "a message is being handled"
+    placement, context = cell.system.placement, cell.actor.context
+    if placement is not None and cell.frame and placement.postpone_stream(cell, cell.frame):
         return ELSEWHERE
-    # A saver or a pool's timing must see the stream as a ``later`` reply, so the producer goes beneath them.
-    outer = getattr(actor.context, "_saver", None) or getattr(actor.context, "_job_handler", None)
-    if outer is None:
-        result = await Producer(cell, cell.receive).receive(message)
-    else:
-        result = await outer.receive(message, Producer(cell, outer.handler).receive)
+    # The interceptors must see the stream as a ``later`` reply, so the producer goes beneath them.
+    result = await context._intercept(Producer(cell, context._find_saver()).receive)(message)
     if (
         result.__class__ is Later
         and result.to is None
         and cell.pending_replies % cell.spec.later + 1 == cell.spec.later
     ):
-        _log_limit_once(cell, actor.context)
+        event = "an actor has reached its limit of open streams, and its messages wait"
+        warn_once(event, cell.path, actor=cell.path, limit=cell.spec.later, setting="later")
     return result
 
 
-def _log_limit_once(cell: Cell, context: Any) -> None:
-    if not hasattr(context, "_has_logged_limit"):
-        context._has_logged_limit = True
-        event = "an actor has reached its limit of open streams, and its messages wait"
-        log.warning(event, actor=cell.path, limit=cell.spec.later, setting="later")
-
-
 class Producer:
-    """Answers the current message of ``cell`` with the items of the iterator that ``handler`` returns."""
+    """Answers the current message of ``cell`` with the items of the iterator that its handler returns."""
 
-    def __init__(self, cell: Cell, handler: Any) -> None:
+    def __init__(self, cell: Cell, saver: Saver | None) -> None:
         assert cell.frame is not None, "a message is being handled"
-        actor: Any = cell.actor
         self._system = cell.system
         self._path = cell.path
-        self._handler = handler
-        self._saver = getattr(actor.context, "_saver", None)
+        self._handler = cell.handler
+        self._saver = saver
         self._correlation = read_call(cell.frame[1])[0]
         slot: Any = cell.system.asks.waiting.get(self._correlation)
         self._sink: ItemSink = slot

@@ -123,16 +123,14 @@ class DeterministicLoop(asyncio.BaseEventLoop):
         """The number of pending timers."""
         return sum(not handle.cancelled() for handle in self._scheduled)  # type: ignore[attr-defined]
 
-    def _run_once(self) -> None:
+    def _process_events(self, event_list: list[Any]) -> None:
+        """Called once in each turn, before the callbacks run."""
         ready = self._ready  # type: ignore[attr-defined]
         if self._choice is not None and len(ready) > 1:
             order = list(ready)
             self._choice.shuffle(order)
             ready.clear()
             ready.extend(order)
-        super()._run_once()  # type: ignore[misc]
-
-    def _process_events(self, event_list: list[Any]) -> None: ...
 
     def _write_to_self(self) -> None: ...
 

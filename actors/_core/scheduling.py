@@ -1,28 +1,10 @@
-"""Starts and switches tasks, whatever the version of Python and the tools that have patched asyncio."""
+"""Starts tasks in a later turn of the event loop, whatever task factory the loop has."""
 
 import asyncio
-import sys
 from collections.abc import Coroutine
 from contextvars import Context
 from typing import Any
 from weakref import WeakKeyDictionary
-
-NEWEST_TESTED_PYTHON = (3, 15)
-
-enter_task: Any = getattr(asyncio, "_enter_task", None)
-leave_task: Any = getattr(asyncio, "_leave_task", None)
-
-CAN_SWITCH_TASKS = (
-    sys.implementation.name == "cpython"
-    and sys.version_info[:2] <= NEWEST_TESTED_PYTHON
-    and asyncio.Task.__module__ == asyncio.Future.__module__ == "_asyncio"  # nest_asyncio replaces both classes.
-    and None not in (enter_task, leave_task)
-)
-"""Whether one task may run a step of another task. That relies on the internals of CPython's tasks. Without it, an ask
-and a start take some more turns of the event loop."""
-
-CAN_INITIALIZE_LATE = CAN_SWITCH_TASKS and sys.version_info < (3, 15)
-"""Whether a task may be initialized at its first use. That calls the constructor twice, which Python 3.15 refuses."""
 
 _TRIED_FACTORIES = WeakKeyDictionary[asyncio.AbstractEventLoop, tuple[object, bool]]()
 
