@@ -76,8 +76,8 @@ def _attach_keys(cell: Cell, spec: Keyed) -> None:
 
     manager = KeyedRestartManager(cell, spec, partial(has_stored_key, cell))
     waking = start_background(cell, wake_marked_keys(cell, manager.wake_key), "wake keys")
-    if system.sharding is not None:
-        system.sharding.announce_keyed(cell, waking)
+    if system._sharding is not None:
+        system._sharding.announce_keyed(cell, waking)
 
 
 def create_instance(cell: Cell) -> Actor:

@@ -120,8 +120,10 @@ class System(Runtime):
         super().__init__(check_node_name(name), seed, tap)
         self.remoting = Remoting(self, network or SocketNetwork(), limits or Limits())
         self.extensions = [self.remoting]
-        self.storage: Storage | None = None
-        self.sharding: Sharding | None = None
+        self._storage: Storage | None = None
+        self._sharding: Sharding | None = None
+        self.journal: Journal | None = None
+        self.claims: Claims | None = None
         self.names = Names(self)
         self.groups = Groups(self)
         self._intensity = intensity or Intensity()
@@ -228,20 +230,14 @@ class System(Runtime):
             from actors.sharding.extension import Sharding
 
             session = store.session(self.name)
-            self.storage = Storage(self, session, has_stable_name=self._has_stable_name)
-            self.placement = self.sharding = Sharding(self.remoting, self.storage, session)
-            self.extensions = [self.remoting, self.storage, self.sharding, self.sharding.handover]
+            self._storage = Storage(self, session, has_stable_name=self._has_stable_name)
+            self.placement = self._sharding = Sharding(self.remoting, self._storage, session)
+            self.extensions = [self.remoting, self._storage, self._sharding, self._sharding.handover]
+            self.claims = self._sharding.claims
         else:
-            self.storage = Storage(self, store, has_stable_name=self._has_stable_name)
-            self.extensions = [self.remoting, self.storage]
-
-    @property
-    def journal(self) -> Journal | None:
-        return None if self.storage is None else self.storage.journal
-
-    @property
-    def claims(self) -> Claims | None:
-        return None if self.sharding is None else self.sharding.claims
+            self._storage = Storage(self, store, has_stable_name=self._has_stable_name)
+            self.extensions = [self.remoting, self._storage]
+        self.journal = self._storage.journal
 
     async def back_up(self, path: str | Path) -> None:
         """Write a consistent copy of the SQLite store to the file ``path``, with every change acknowledged so far.
@@ -280,8 +276,8 @@ class System(Runtime):
         listening address, for example with ``0.0.0.0``. Raises ``OSError`` if the address is not available.
         """
         address = await self.remoting.listen(address, security, public)
-        if self.sharding is not None:
-            await self.sharding.announce_address()
+        if self._sharding is not None:
+            await self._sharding.announce_address()
         return address
 
     async def connect(

@@ -71,8 +71,9 @@ class Intercepted:
 
     __slots__ = ("_cell", "_interceptors")
 
-    _cell: Cell
-    _interceptors: tuple[Interceptor, ...]
+    if TYPE_CHECKING:
+        _cell: Cell
+        _interceptors: tuple[Interceptor, ...]
 
     def _attach(self, interceptor: Interceptor) -> None:
         """Add ``interceptor`` as the outermost one."""

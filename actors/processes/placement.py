@@ -134,7 +134,7 @@ class Placed(Actor):
             spec.restart,
             spec.stop_seconds,
             spec.later,
-            "" if system.storage is None else _find_state_key(cell),
+            "" if system._storage is None else _find_state_key(cell),
             self._kwargs,
             getattr(pool, "_pool_job_seconds", None),
             cell.path.rpartition("/")[0] if getattr(pool, "_pool_worker_factory", None) is spec.factory else "",
@@ -429,7 +429,7 @@ class Spawner(Actor):
         owner = message.owner
         name = _name_placed_actor(owner)
         path = f"{self.context.path}/{name}"
-        if (storage := self.context.system.storage) is not None:
+        if (storage := self.context.system._storage) is not None:
             storage.state_keys[path] = message.state
             if message.is_key:
                 storage.placed_keys.add(path)
@@ -471,7 +471,7 @@ class Spawner(Actor):
             self._forget_path(ref.path)
 
     def _forget_path(self, path: str) -> None:
-        if (storage := self.context.system.storage) is not None:
+        if (storage := self.context.system._storage) is not None:
             storage.state_keys.pop(path, None)
             storage.placed_keys.discard(path)
         self._owners.pop(path, None)

@@ -97,9 +97,7 @@ def _check_idle_state(scene: Scene) -> None:
     view = sorted(scene.view)
     scene.ledger.objects(view == members, f"the monitor knows {view}, members are {members}")
     tasks = [
-        name
-        for name in _list_other_task_names()
-        if not name.startswith("actors worker") and not name.endswith((": chore", ": start and stop", ": wake keys"))
+        name for name in _list_other_task_names() if not name.endswith((": chore", ": start and stop", ": wake keys"))
     ]
     scene.ledger.objects(not tasks, f"tasks at rest: {tasks}")
 

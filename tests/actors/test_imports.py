@@ -1,24 +1,13 @@
-"""Import cycles between the library's modules are limited to the groups listed here. Imports for types count too."""
+"""Import cycles of the library stay inside its core. Imports for types count too."""
 
 import ast
 from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
-ALLOWED = [
-    [
-        "actors.actor",
-        "actors.context",
-        "actors.instances",
-        "actors.sharding.key_proxy",
-        "actors.processes.placement",
-        "actors.processes.process",
-        "actors.system",
-        "actors.threaded.system",
-    ],
-    ["actors._core.cell", "actors._core.current", "actors.sharding.claims", "actors.ref", "actors._core.runtime"],
-]
-"""``actors/__init__.py`` gives the reasons."""
+CORE = ("_core", "actor", "context", "ref", "mailbox", "timer", "supervision", "dead_letters")
+DOCUMENTED_IMPORTS = {"actors.context": "actors.system", "actors.system": "actors.threaded.system"}
+"""Those of ``context.system`` and ``System.start``."""
 
 
 def parse_modules(package: str) -> dict[str, ast.Module]:
@@ -70,10 +59,12 @@ def find_reachable(graph: dict[str, set[str]], start: str) -> set[str]:
     return visited
 
 
-def test_only_the_listed_modules_import_each_other() -> None:
+def test_no_import_cycle_leaves_the_core() -> None:
     known = parse_modules("actors")
-    graph = {name: set(iter_imports(tree, known)) - {name} for name, tree in known.items()}
-    assert sorted(find_cycles(graph)) == sorted(map(sorted, ALLOWED))
+    graph = {
+        name: set(iter_imports(tree, known)) - {name, DOCUMENTED_IMPORTS.get(name)} for name, tree in known.items()
+    }
+    assert [name for cycle in find_cycles(graph) for name in cycle if name.split(".")[1] not in CORE] == []
 
 
 def test_a_cycle_through_a_third_module_is_found() -> None:

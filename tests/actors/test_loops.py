@@ -17,6 +17,7 @@ from actors.metrics import Metrics
 from actors.remoting.dialer import Dialer
 from actors.sharding.addresses import NodeAddresses
 from actors.sharding.claims import Claims
+from actors.sharding.extension import Sharding
 from actors.sharding.handover import Handover
 from actors.testing import MemoryNetwork, SharedMemoryStore
 from actors.testing.store import MemorySession
@@ -107,7 +108,7 @@ async def repeat(call):
         ("lease", Journal, "drain_lost_lease"),
         ("claims", Claims, "_claim_keys"),
         ("claims", Claims, "_release_pending_keys"),
-        ("placement", System, "_choose_host"),
+        ("placement", Sharding, "choose_host"),
         ("addresses", NodeAddresses, "_claim_names"),
         ("loads", MemorySession, "load"),
         ("commits", MemorySession, "commit"),

@@ -1,7 +1,6 @@
 """The context variables of an actor, and the task of its ``start`` and ``stop``."""
 
 import asyncio
-import sys
 from contextlib import AsyncExitStack
 from contextvars import ContextVar
 from typing import Any
@@ -166,19 +165,17 @@ async def test_a_start_that_does_not_wait_costs_no_turn_of_the_loop_and_shares_i
         system.loop.call_soon(turned.set_result, None)
         await system.spawn(Remembering, tasks)
         assert not turned.done()
-        assert asyncio.all_tasks() - known_tasks == (set(tasks) if sys.version_info >= (3, 15) else set())
+        assert asyncio.all_tasks() - known_tasks == set(tasks)
     assert tasks[0] is tasks[1]
     assert tasks[0] is not asyncio.current_task()
 
 
-@pytest.mark.parametrize("first_use", [repr, lambda task: task.get_coro(), lambda task: task.__await__(), id])
-async def test_the_task_of_start_is_an_ordinary_task_whose_cancellation_ends_the_instance(first_use: Any) -> None:
+async def test_the_task_of_start_is_an_ordinary_task_whose_cancellation_ends_the_instance() -> None:
     """SEMANTICS 7.12"""
     tasks: list[Any] = []
     async with System() as system:
         ref = await system.spawn(Remembering, tasks, name="one", restart=temporary)
         task = tasks[0]
-        assert first_use(task)
         assert (task.get_name(), task.get_loop(), task.done()) == ("one: start and stop", system.loop, False)
         task.cancel()
         await ref.ended()

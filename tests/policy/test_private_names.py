@@ -14,10 +14,8 @@ from aiohttp import web
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 
 ROOT = Path(__file__).parents[2]
-DOCUMENTED_NAMES = {"_asdict", "_asyncio_future_blocking", "_exit", "_field_defaults", "_fields", "_replace"}
+DOCUMENTED_NAMES = {"_asdict", "_exit", "_field_defaults", "_fields", "_replace"}
 USES = {
-    # Ordinary tasks take over: tests/embedding/test_patched_asyncio.py.
-    "actors/_core/tasks/support.py": "_enter_task _leave_task",
     # A cycle of asks through a handler's tasks ends with the timeout of an ask.
     "actors/_core/task_asks.py": "_callbacks _on_completed_fut",
     # ``atexit`` takes over, and runs when executors accept no more work: tests/actors/threaded/test_exit.py fails.
@@ -39,7 +37,7 @@ USES = {
     # The public modules take over: see below.
     "orchestrator/kubelet/runtime/process/shim_modules.py": "_accept _signal _socket",
     # No fallback: these files implement event loops, for which asyncio has no public interface. Only tests use them.
-    "actors/testing/loop.py": "_callback _clock_resolution _process_events _ready _run_once _scheduled _selector "
+    "actors/testing/loop.py": "_callback _clock_resolution _process_events _ready _scheduled _selector "
     "_write_to_self",
     "orchestrator/embedding/virtual_time/guest_loop.py": "_clock_resolution _set_running_loop",
 }

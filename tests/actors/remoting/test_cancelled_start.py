@@ -9,6 +9,7 @@ from actors import Actor, Ask, StartFailed, System
 from actors.processes.parent_store import Load
 from actors.processes.placement import HowBusy, HowEnded, Place, Ready, Remove
 from actors.supervision import Restart
+from actors.testing import MemoryStore
 from tests.actors.cast import Total
 from tests.actors.remoting.placed_table import two_nodes_with_spawner
 from tests.support.polling import wait_until
@@ -71,12 +72,13 @@ async def test_a_cancelled_or_failed_spawn_leaves_nothing_on_the_other_node():
     """SEMANTICS 15.14"""
     async with two_nodes_with_spawner() as (a, b):
         before = set(b.cells)
+        b._attach_store(MemoryStore())
         with pytest.raises(TimeoutError):
             await asyncio.wait_for(a.spawn(Labelled, "cancelled", 2, node="b"), 1)
         with pytest.raises(StartFailed):
             await a.spawn(Labelled, "failed", "no number", node="b")
         await asyncio.sleep(2)
-        assert (set(b.cells), b.state_keys) == (before, {})
+        assert (set(b.cells), b._storage.state_keys) == (before, {})
 
 
 class Slow(Actor):

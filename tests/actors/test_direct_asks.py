@@ -1,4 +1,4 @@
-"""Asks whose receiver runs within the asking task, without a turn of the event loop."""
+"""Asks whose receiver runs at once, without a turn of the event loop."""
 
 import asyncio
 from typing import Any
@@ -91,9 +91,7 @@ async def test_each_handler_has_a_task_of_its_own() -> None:
         own_task = asyncio.current_task()
         for _ in range(3):
             tasks = (await last.ask(Who())).split()
-            workers = [name for name in tasks if name.isdigit()]
-            assert len(workers) == 21
-            assert len(set(workers)) == 21
+            assert tasks == [f"clerk-{number}" for number in range(21, 0, -1)]
         assert asyncio.current_task() is own_task
 
 
