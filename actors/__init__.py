@@ -4,28 +4,19 @@ The library is independent of ``orchestrator``, which is built on it. The number
 ``docs/reference/actor-semantics.md``, the manual is ``docs/guides/actors.md``. Modules and packages in reading order:
 
 - The API: ``message`` (message types), ``actor`` (the base class), ``context`` (what an actor can do), ``ref``
-  (addresses), ``system`` (starts and stops everything), ``errors``.
-- Message delivery: ``codec`` (frames), ``trace`` (what caused a message), ``mailbox`` (bounds and overflow policies),
-  ``dead_letters``, ``encoding/`` (pydantic models, time zones, refusals and registered types), ``streamed/``
-  (streamed replies).
+  (addresses), ``system`` (starts and stops everything), ``errors``, ``remote_errors``.
+- Message delivery: ``codec`` (frames), ``call`` (the header of an ask), ``trace`` (what caused a message), ``mailbox``
+  (bounds and overflow policies), ``dead_letters``, ``encoding/`` (annotations and exact values).
 - Life cycle: ``supervision`` (child specs and strategies as data), ``exit`` (why an instance ended), ``timer``,
   ``clock``, ``clock_jumps``, ``delays`` (back-off).
 - ``_core/``: the private implementation, which runs handlers, and starts, restarts and stops actors.
-- Other processes and machines: ``remoting/``. State that outlives the process: ``durable/``.
-- Programs without an event loop: ``threaded/``.
+- Features, which ``system`` and ``instances`` attach to the core: ``durable/`` (stored state), ``remoting/`` (other
+  nodes), ``streamed/`` (streamed replies), ``sharding/`` (keys on several nodes), ``processes/`` with ``worker_main``
+  (worker processes), ``jobs/`` (pools and stored jobs).
+- Built on these: ``patterns/`` (topics and state machines), ``router``, ``blocking`` (threads and processes),
+  ``threaded/`` (programs without an event loop), ``testing/``.
 - Observability: ``log``, ``statistics``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry), ``watchdog`` (blocked
   event loop).
-- Built on the above: ``patterns/`` (groups, streams, topics, pools, state machines), ``router``, ``jobs/``
-  (stored jobs), ``blocking`` (threads and processes).
-- For tests of applications: ``testing/``.
-
-Two groups of modules import each other, partly for types only. ``tests/actors/test_imports.py`` allows no other cycles:
-
-- ``ref``, ``_core.cell``, ``_core.runtime``, ``_core.current``, ``durable.claims``: a ref leads to its actor's cell,
-  the cell knows its own ref, and both use the runtime, which lists the cells and the claims on their keys.
-- ``actor``, ``context``, ``system``, ``_core.instances``, ``threaded.system``, and ``key_proxy``, ``placement``,
-  ``process`` of ``remoting``: an actor reaches the system through its context, and the system creates actors and its
-  own blocking form.
 """
 
 from importlib import import_module

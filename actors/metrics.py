@@ -89,7 +89,7 @@ class Metrics(Collector):
         yield failures
         for metric, help_text, value in (
             ("asks_waiting", "Asks that wait for a reply.", statistics.asks),
-            ("workers", "Tasks in which handlers run.", statistics.workers),
+            ("workers", "Handlers that are suspended.", statistics.workers),
         ):
             gauge = GaugeMetricFamily(f"actors_{metric}", help_text, labels=["system"])
             gauge.add_metric(name, value)

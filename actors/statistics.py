@@ -55,5 +55,6 @@ class SystemStatistics(Report, frozen=True):
     asks: int
     """Asks waiting for a reply."""
     workers: int
+    """Handlers that are suspended in an ``await``."""
     loop_failures: dict[str, int] = msgspec.field(default_factory=dict)
     """Failures of the library's own loops, such as "lease" or "commits", by loop. A loop goes on after a failure."""

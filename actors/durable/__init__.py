@@ -2,22 +2,21 @@
 
 Modules in reading order:
 
-- One actor: ``fields`` (finds the durable fields of a class), ``hooks`` (adds loading and saving to ``start`` and
-  ``stop``), ``key`` (where the state is stored), ``saver`` (saves after each message and holds replies back),
+- One actor: ``fields`` (finds the durable fields of a class), ``key`` (where the state is stored),
+  ``saver`` (the interceptor that loads, saves after each message and holds replies back),
   ``state`` (snapshots and events), ``initial`` (the values of a new actor), ``snapshot`` (the stored form),
   ``field_codec`` (encodes the fields), ``read_back`` (refuses values that would not be read back),
-  ``lookalikes`` (refuses declarations that store nothing), ``erasure`` (deletes descendants and subscriptions).
+  ``lookalikes`` (refuses declarations that store nothing), ``erasure`` (deletes descendants and ``subscriptions``).
 - Asks with IDs: ``once`` (runs the handler or repeats its reply), ``replies`` (their stored form),
   ``fingerprint`` (recognizes a repeat), ``canonical`` (one encoding for equal values), ``digest`` (the hash of 0.7.0).
 - A changed class: ``migrations/``. Fields with many entries: ``large/``.
 - Stored work: ``schedule`` (due times on the wall clock), ``reminders``,
   ``stranded`` (refuses names under which the work would not be found again).
-- One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared
-  database), ``isolation`` (a refused key fails alone), ``wakeups`` (starts the keys whose stored work is due),
-  ``key_listing``, ``prefix_listing``, ``addresses`` (where the other systems listen), ``accepted`` (what a stop
-  waits for).
+- One system: ``storage`` (the extension), ``journal`` (commits the changes of all actors together), ``isolation``
+  (a refused key fails alone), ``wakeups`` (starts the keys whose stored work is due), ``key_listing``,
+  ``prefix_listing``, ``accepted`` (what a stop waits for).
 - Databases: ``store`` (their interface), ``sqlite`` with ``sqlite_lock``, ``etcd`` with ``etcd_client``,
-  ``postgres`` with ``postgres_pool``, and ``parent`` (a worker process uses the store of its parent).
+  ``postgres`` with ``postgres_pool``.
 """
 
 from typing import Annotated, Final, TypeAlias, TypeVar

@@ -1,6 +1,6 @@
 """Connects systems, called nodes, so that refs work across processes and machines.
 
-Users enter by ``System.listen``, ``System.connect`` and ``System.spawn_node``; chapter 15 of
+Users enter by ``System.listen`` and ``System.connect``; chapter 15 of
 ``docs/reference/actor-semantics.md`` lists the guarantees. Modules in reading order:
 
 - Pure protocol code, without sockets or clock: ``wire`` (frame formats), ``handshake``, ``session`` (the protocol
@@ -9,9 +9,5 @@ Users enter by ``System.listen``, ``System.connect`` and ``System.spawn_node``; 
   ``dialer`` (reconnects), ``remoting`` (all connections of a system), ``reloading`` (replaces TLS certificates).
 - Messages: ``ref`` (the address of a remote actor), ``peer`` (sends to and receives from one node), ``outbox``
   (messages waiting for credit), ``remote_ask``, ``watches``, ``chase`` (detects ask cycles over several nodes).
-- Worker processes: ``process`` (starts one), ``worker`` (its main program), ``placement`` (runs actors there),
-  ``factories`` (the import names of their classes), ``worker_logs`` (passes log records to the parent),
-  ``worker_probe`` (finds out which actor blocks a worker).
-- Shared stores: the package ``keys`` (forwards messages to the node that holds a key, and moves keys at a stop).
-- ``errors`` and ``statistics``.
+- ``sharing`` (what the nodes of a shared store tell each other) and ``statistics``.
 """
