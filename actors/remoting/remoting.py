@@ -49,7 +49,7 @@ class Closeable(Protocol):
 
 
 class OnDemandConnector(Protocol):
-    """``keys.connector.Connector``, which connects to the nodes of a shared store when a ref needs them."""
+    """``sharding.connector.Connector``, which connects to the nodes of a shared store when a ref needs them."""
 
     attempts: dict[str, Any]
 
