@@ -133,6 +133,9 @@ class FieldCodec:
         """The stored form of a field as of the last ``prepare``, and the part of it that the class knows."""
         return self._stored.get(name, b""), self._checked.get(name, b"")
 
+    def set_versions(self, name: str, stored: bytes, known: bytes) -> None:
+        self._stored[name], self._checked[name] = stored, known
+
     def prepare_value(self, name: str, value: Any, body: bytes, earlier: tuple[bytes, bytes] | None) -> bytes:
         """The stored form of a value, with the unknown data of its ``earlier`` versions. Raises ``Unpackable``."""
         typed = self.types[name]

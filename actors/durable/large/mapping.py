@@ -16,12 +16,13 @@ class LargeDict[K, V](MutableMapping[K, V]):
     or changes, and may change a value in place. To send all entries, write ``dict(self.ledger)``.
     """
 
-    __slots__ = ("_data", "_encode_entry", "_keys", "_removed", "_watched")
+    __slots__ = ("_data", "_encode_entry", "_key_type", "_keys", "_removed", "_watched")
     _is_large_dict = True  # Programs without one need not import this module.
 
     def __init__(self, entries: Mapping[K, V] | Iterable[tuple[K, V]] = (), /) -> None:
         self._data = dict(entries)
-        self._keys: dict[K, K] | None = None  # only if equal keys can have different encodings
+        self._key_type: type | None = None  # set if equal keys of the field's key type have the same encoding
+        self._keys: dict[K, K] | None = None  # created for the first key of another type
         self._watched: dict[K, bytes] = {}  # the entries that may change, as they were last stored
         self._removed: list[K] = []
         self._encode_entry: Callable[[K, V], bytes] | None = None  # None unless the mapping is a durable field
@@ -29,20 +30,30 @@ class LargeDict[K, V](MutableMapping[K, V]):
     def __getitem__(self, key: K) -> V:
         value = self._data[key]
         if type(value) not in SCALAR_TYPES and self._encode_entry is not None and key not in self._watched:
-            key = key if self._keys is None else self._keys[key]
+            key = self._find_stored_key(key)
             self._watched[key] = self._encode_entry(key, value)
         return value
 
     def __setitem__(self, key: K, value: V) -> None:
         self._data[key] = value
         if self._encode_entry is not None:
-            self._watched.setdefault(key if self._keys is None else self._keys.setdefault(key, key), CHANGED)
+            self._watched.setdefault(self._find_stored_key(key), CHANGED)
 
     def __delitem__(self, key: K) -> None:
-        del self._data[key]
-        if self._encode_entry is not None:
+        if self._encode_entry is not None and key in self._data:
             self._watched.pop(key, None)
-            self._removed.append(key if self._keys is None else self._keys.pop(key))
+            self._removed.append(self._find_stored_key(key))
+            if self._keys is not None:
+                del self._keys[key]
+        del self._data[key]
+
+    def _find_stored_key(self, key: K) -> K:
+        """The key of the entry that ``key`` finds. An equal key, such as 1.0 for 1, can have another encoding."""
+        if self._keys is None:
+            if type(key) is self._key_type:
+                return key
+            self._keys = {stored: stored for stored in self._data}
+        return self._keys.setdefault(key, key)
 
     def __contains__(self, key: object) -> bool:
         return key in self._data

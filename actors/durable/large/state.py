@@ -69,6 +69,9 @@ class LargeState(ActorState):
             watched = mapping._watched | entries[name]
             mapping._watched = {key: body for key, body in watched.items() if is_exposed(mapping._data, key)}
             mapping._removed = []
+            if removed[name] and (versions := self._get_versions(name)):
+                for key in removed[name]:
+                    versions.pop(self._codec.encode_raw(key), None)
         if not (is_replaced or fields or changed or (self.reminders and self.reminders.unsaved)):
             snapshot = self._loaded.before_reply
             return None if snapshot is None else self._collect_start_change(snapshot)
@@ -88,6 +91,14 @@ class LargeState(ActorState):
         # A snapshot is also due before the state could outgrow one change of the store, which then refuses it.
         limit = min(max(MIN_EVENT_BYTES, self._snapshot_bytes), self._max_change_bytes - self._snapshot_bytes)
         return self.collect_snapshot() if self._event_bytes > limit else change
+
+    def collect_snapshot(self) -> Change:
+        """The unknown data of each entry is that of its last change, not that of the last snapshot."""
+        for name, versions in self._versions.items():
+            if versions is not None and len(set(self._field_codec.get_versions(name))) > 1:
+                self._field_codec.set_versions(name, *_join_versions(versions))
+        self._versions.clear()
+        return super().collect_snapshot()
 
     # Finding changes
 
@@ -117,7 +128,7 @@ class LargeState(ActorState):
         for name in names:
             mapping = self._mappings[name] = self._require_mapping(name)
             data, key_types = mapping._data, get_args(self._fields.types[name])[:1]
-            mapping._keys = None if key_types and key_types[0] in PLAIN_KEYS else {key: key for key in data}
+            mapping._key_type, mapping._keys = key_types[0] if key_types and key_types[0] in PLAIN_KEYS else None, None
             mapping._encode_entry, mapping._removed = partial(self._encode_entry, name), []
             exposed = () if are_unused else filter(partial(is_exposed, data), data)
             mapping._watched = {key: self._encode_entry(name, key, data[key]) for key in exposed}
@@ -138,21 +149,30 @@ class LargeState(ActorState):
 
     # Encoding changes
 
-    def _needs_rewrite(self, name: str, changed_count: int) -> bool:
+    def _get_versions(self, name: str) -> Versions | None:
         if name not in self._versions:
             self._versions[name] = _pair_versions(*self._field_codec.get_versions(name))
+        return self._versions[name]
+
+    def _needs_rewrite(self, name: str, changed_count: int) -> bool:
         is_bulk = changed_count > max(MAX_APPENDED_ENTRIES, len(self._mappings[name]) // 4)
-        return self._versions[name] is None or is_bulk
+        return self._get_versions(name) is None or is_bulk
 
     def _encode_changes(self, name: str, removed: list[Any], entries: dict[Any, bytes]) -> EntryChanges:
         data, versions = self._mappings[name]._data, self._versions[name] or {}
         changes = EntryChanges(list(map(self._codec.encode_raw, removed)), [])
-        for encoded_key in changes.removed:
-            versions.pop(encoded_key, None)
         for key, body in entries.items():
             earlier = versions.get(self._codec.encode_raw(key)) if versions else None
             changes.entries.append(self._field_codec.prepare_value(name, {key: data[key]}, body, earlier))
+            if earlier is not None:
+                versions[self._codec.encode_raw(key)] = changes.entries[-1], body
         return changes
+
+
+def _join_versions(versions: Versions) -> list[bytes]:
+    """The stored and the known form of a mapping that has only these entries."""
+    sides = ([split_entries(pair[side]) for pair in versions.values()] for side in (0, 1))
+    return [join_entries({key: entry for part in parts for key, entry in part.items()}) for parts in sides]
 
 
 def _pair_versions(stored: bytes, known: bytes) -> Versions | None:
