@@ -413,12 +413,13 @@ class System(Runtime):
             await lifecycle.stop(cell)
 
     def kill(self, path: str) -> bool:
-        """End an instance like a crash, so that its supervisor reacts. Returns False if none is running at ``path``."""
-        cell = self.cells.get(path)
-        if cell is None or cell.state is not State.RUNNING:
+        """End an instance like a crash, so that its supervisor reacts. Returns False if none is running at ``path``.
+
+        If another system holds the key at ``path``, and this system forwards messages to it, that instance is ended.
+        """
+        if (cell := self.cells.get(path)) is None:
             return False
-        cell.end(Exit(KILLED, "killed by order"))
-        return True
+        return cell.kill() if self._sharding is None else self._sharding.kill(cell)
 
     def ref(self, path: str, node: str | None = None) -> Ref[Any]:
         """The address ``path`` on this node or on ``node``, whether or not an actor exists there.

@@ -292,6 +292,13 @@ class Cell:
         assert restart_manager, "only a child can end"
         restart_manager.on_instance_ended(self, exit_)
 
+    def kill(self) -> bool:
+        """End the instance like a crash. Returns False if none is running."""
+        is_running = self.state is RUNNING
+        if is_running:
+            self.end(Exit(KILLED, "killed by order"))
+        return is_running
+
     def _count_crash(self, exit_: Exit) -> None:
         self.crashes += 1
         self.system.crashes += 1

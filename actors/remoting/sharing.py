@@ -2,7 +2,8 @@
 
 ``SHARE`` names a ``Keyed`` actor that both nodes run on the same store. With a prefix, the frame only says that the
 sender has begun or ceased to run that actor. ``DRAINS`` in place of a name says that the sender wants no new keys, but
-still serves the keys that it holds. A node of 0.7.0 ignores it.
+still serves the keys that it holds. A node of 0.7.0 ignores it. ``KILL`` before the path of a key ends its instance.
+The receiver must have announced that it understands this, by ``KILL`` without a path.
 
 ``LEAVE`` says that the sender stops, and wants
 no more forwarded messages. The other node answers each ``LEAVE`` with ``LEAVE_SEEN``, after all messages that it has
@@ -23,6 +24,7 @@ CONFIRM_SECONDS = 5.0
 """How long a stopping node waits for a ``LEAVE_SEEN``."""
 RUNS, STOPPED = "//runs/", "//stopped/"
 DRAINS = "//drains"
+KILL = "//kill/"
 
 
 class KeySharing:
@@ -38,6 +40,7 @@ class KeySharing:
         """The ``Keyed`` actors that the peer is known to run on the store of this node."""
         self.offered_paths: set[str] = set()
         """The ``Keyed`` actors that the peer says it runs on a shared store, which may be another one."""
+        self._obeys_kill = False
         self.draining = False
         """Whether the peer has announced its drain."""
         self.leaving = False
@@ -67,6 +70,14 @@ class KeySharing:
         """Tell the peer, which may not run that ``Keyed`` actor, whether its keys can be reached through this node."""
         path = f"{RUNS if is_running else STOPPED}{keyed_path}"
         self._connection.write(wire.encode_frame(wire.SHARE, path.encode()))
+        if is_running:
+            self._connection.write(wire.encode_frame(wire.SHARE, KILL.encode()))
+
+    def kill(self, path: str) -> bool:
+        """Make the peer end the instance of a key that it holds. Returns False if the peer cannot."""
+        if self._obeys_kill:
+            self._connection.write(wire.encode_frame(wire.SHARE, f"{KILL}{path}".encode()))
+        return self._obeys_kill
 
     def announce_drain(self) -> None:
         self._connection.write(wire.encode_frame(wire.SHARE, DRAINS.encode()))
@@ -93,6 +104,12 @@ class KeySharing:
             self.keyed_paths.add(path)
         elif path == DRAINS:
             self.draining = True
+        elif path == KILL:
+            self._obeys_kill = True
+        elif path.startswith(KILL):
+            cell, placement = self._system.cells.get(path.removeprefix(KILL)), self._system.placement
+            if cell is not None and placement is not None and placement.holds(cell):
+                cell.kill()
         elif path.startswith(RUNS) and len(self.offered_paths) < MAX_KNOWN_PATHS:
             self.offered_paths.add(path.removeprefix(RUNS))
         elif path.startswith(STOPPED):

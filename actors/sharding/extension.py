@@ -15,7 +15,7 @@ from actors.remoting.remoting import Remoting
 from actors.sharding.claims import Claims
 from actors.sharding.connector import Connector
 from actors.sharding.handover import Handover
-from actors.sharding.key_proxy import choose_host
+from actors.sharding.key_proxy import KeyProxy, choose_host
 from actors.supervision import ChildSpec
 
 
@@ -46,6 +46,10 @@ class Sharding(Extension):
 
     async def choose_host(self, cell: Cell, spec: ChildSpec) -> ChildSpec | None:
         return await choose_host(self._remoting, self.claims, cell, spec)
+
+    def kill(self, cell: Cell) -> bool:
+        """End the instance of ``cell``, or the one that it stands for."""
+        return cell.actor.kill_held_actor() if isinstance(cell.actor, KeyProxy) else cell.kill()
 
     async def announce_address(self) -> None:
         """Called when the system listens. From then on it also dials the other systems of the store."""

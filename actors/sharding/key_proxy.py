@@ -56,6 +56,9 @@ class KeyProxy(Actor):
         self.context.end(Exit(NORMAL))
         return None
 
+    def kill_held_actor(self) -> bool:
+        return self._peer.alive and self._peer.sharing.kill(self.context.path)
+
     def _forward_to_holder(self) -> Any:
         """Forward the message. An ask is kept until it is answered, for the next holder of the key."""
         cell, peer = self.context._cell, self._peer
