@@ -31,7 +31,7 @@ from actors.actor import Actor
 from actors.clock import Clock
 from actors.codec import Frame
 from actors.errors import Escalated, NameTaken, StartFailed, StoreFailed, SystemClosed
-from actors.exit import CRASHED, KILLED, Exit
+from actors.exit import CRASHED, Exit
 from actors.instances import Root, build_marked_handler, create_instance
 from actors.processes.placement import Placed
 from actors.processes.process import NodeProcess

@@ -87,6 +87,21 @@ async def test_one_system_holds_a_key() -> None:
         assert len({await shop.purses[name].of("ann").ask(Where()) for name in "abc"}) == 1
 
 
+async def test_killing_a_key_ends_its_stuck_actor_on_the_system_that_holds_it() -> None:
+    """SEMANTICS 24.11"""
+    async with start_shop("a", "b") as shop:
+        ann = {name: purses.of("ann") for name, purses in shop.purses.items()}
+        assert await ann["a"].ask(Where()) == await ann["b"].ask(Where()) == "a"
+        shop.systems["a"].cells["purses/ann"].signal(lambda _: asyncio.Event().wait())
+        waiting = asyncio.create_task(ann["b"].ask(Add(1)))
+        await asyncio.sleep(1.0)
+        assert not waiting.done()
+        assert shop.systems["b"].kill("purses/ann")
+        assert await waiting == 1
+        assert [system.statistics().crashes for system in shop.systems.values()] == [1, 0]
+        assert not shop.systems["b"].kill("purses/bob")
+
+
 async def test_an_idle_key_moves_to_whoever_speaks_next() -> None:
     """SEMANTICS 24.1"""
     async with start_shop("a", "b", idle_seconds=5.0) as shop:

@@ -73,6 +73,6 @@ async def play(mapping, seed):
     return states
 
 
-@pytest.mark.parametrize("seed", [*range(12), *(pytest.param(n, marks=pytest.mark.nightly) for n in range(12, 300))])
+@pytest.mark.parametrize("seed", [*range(6), *(pytest.param(n, marks=pytest.mark.nightly) for n in range(6, 300))])
 async def test_deleted_data_stays_deleted_across_restarts_and_deploys(seed):
     assert await play(LargeDict, seed) == await play(dict, seed)
