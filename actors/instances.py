@@ -97,7 +97,7 @@ def create_instance(cell: Cell) -> Actor:
         actor = factory(*spec.args, **spec.kwargs) if spec.kwargs else factory(*spec.args)
         if not isinstance(actor, Actor):
             raise TypeError(f"expected a factory of an Actor, found one of {type(actor).__qualname__}")
-    actor.context = Context(cell)
+    actor.context = cell.context = Context(cell)
     codec, cls = cell.system.codec, type(actor)
     try:
         cell.routes = codec.tables[cls]
@@ -110,7 +110,7 @@ def create_instance(cell: Cell) -> Actor:
     if cls._durable is not None:
         from actors.durable.saver import StateSaver
 
-        actor.context._attach(StateSaver(cell, actor, cls._durable))
+        cell.context._attach(StateSaver(cell, actor, cls._durable))
     return actor  # type: ignore[no-any-return]
 
 

@@ -82,9 +82,6 @@ class Instance(Protocol):
 
     _relays_frames: bool
 
-    @property
-    def context(self) -> Intercepted: ...
-
     def _overrides_hook(self, hook: str) -> bool: ...
 
 
@@ -110,6 +107,7 @@ class Cell:
         "box",
         "busy",
         "closed",
+        "context",
         "crashes",
         "dead",
         "envelopes",
@@ -189,6 +187,7 @@ class Cell:
         self.task_asks: TaskAsks | None = None  # the asks that other tasks made while a handler ran
         # The instance and what it owns, written by the modules that manage them
         self.actor: Instance | None = None
+        self.context: Intercepted  # that of the latest instance, which may have assigned its attribute ``context``
         self.handler: Handler = _receive_without_instance  # the instance's ``receive``, or that of ``become``
         self.receive: Handler = _receive_without_instance  # ``handler`` inside the instance's interceptors
         self.routes: Routes  # how to decode each message type that the instance accepts
@@ -350,6 +349,7 @@ class Cell:
     def forget_handler(self) -> None:
         """Drop the cell's last references to an instance that has ended."""
         self.handler = self.receive = _receive_without_instance
+        self.context._interceptors = ()
 
     def cancel_timers(self) -> None:
         """End the timers of the instance, and remove their messages from its mailbox."""

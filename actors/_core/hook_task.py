@@ -7,6 +7,7 @@ one task, which waits between the hooks. A task group cancels that task when one
 import asyncio
 from asyncio import Future  # the base of a class below, which nest_asyncio may replace in asyncio later
 from collections.abc import Coroutine
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import anyio
@@ -24,24 +25,32 @@ class SuspendedStart(Future[None]):
     """Is done when ``start`` has ended. Cancelling a task that awaits this future cancels ``start``."""
 
     task: asyncio.Task[None]
-    _last_message: Any = None
 
     def cancel(self, msg: Any = None) -> bool:
-        is_repeat = msg is not None and msg == self._last_message  # anyio repeats it, which would cut a clean-up short.
-        self._last_message = msg
-        return not self.done() and (is_repeat or self.task.cancel(msg))
+        return not self.done() and self.task.cancel(msg)
 
 
 class HookTask:
     """Calls ``start`` at once, and ``stop`` on request."""
 
-    __slots__ = ("_actor", "_cell", "_exit", "_waiter", "ended_in_start", "start_error", "stop_deadline", "task")
+    __slots__ = (
+        "_actor",
+        "_cell",
+        "_context",
+        "_exit",
+        "_waiter",
+        "ended_in_start",
+        "start_error",
+        "stop_deadline",
+        "task",
+    )
 
     task: asyncio.Task[None]
 
     def __init__(self, cell: Cell, actor: Instance) -> None:
         self._cell = cell
         self._actor = actor
+        self._context = cell.context
         self._exit: Exit | None = None  # the argument of ``stop``
         self._waiter: asyncio.Future[None] | None = None  # for the end of ``start``, and later for the request to stop
         self.start_error: BaseException | None = None
@@ -65,10 +74,11 @@ class HookTask:
             self._waiter.set_result(None)
 
     def begin_stop(self, exit_: Exit, deadline: float) -> None:
-        """Call ``stop`` in a task of its own."""
-        self.stop_deadline = deadline
-        # A handler that stops its own actor is inside the context variables, which cannot be entered twice.
-        self._begin(self._run_stop(exit_), is_eager=self._cell.worker is not asyncio.current_task())
+        """Call ``stop`` in a task of its own. It is not eager, so that the event loop runs between two actors' stops."""
+        self._exit, self.stop_deadline = exit_, deadline
+        hooks = self._run_stop()
+        hooks.send(None)  # A coroutine that has not begun could not catch a cancellation.
+        self._begin(hooks, is_eager=False)
 
     def abort(self) -> None:
         """Cancel a running hook, and let the task end without calling a further hook."""
@@ -83,7 +93,7 @@ class HookTask:
         cell, actor = self._cell, self._actor
         self.task = cell.worker = asyncio.current_task()  # type: ignore[assignment]
         try:
-            await actor.context._call_start(actor)
+            await self._context._call_start(actor)
         except GeneratorExit:
             raise
         except BaseException as error:
@@ -94,11 +104,13 @@ class HookTask:
         if self.stop_deadline is None and actor._overrides_hook("stop") and actor._overrides_hook("start"):
             await self._wait_for_stop_request()
         if self._exit is not None:
-            await actor.context._call_stop(actor, self._exit)
+            await self._context._call_stop(actor, self._exit)
 
-    async def _run_stop(self, exit_: Exit) -> None:
-        self.task = asyncio.current_task()  # type: ignore[assignment]
-        await self._actor.context._call_stop(self._actor, exit_)
+    async def _run_stop(self) -> None:
+        with suppress(asyncio.CancelledError):  # A closing event loop cancels all tasks, and the system still stops.
+            await asyncio.tasks.sleep(0)
+        if self._exit is not None:
+            await self._context._call_stop(self._actor, self._exit)
 
     async def _wait_for_stop_request(self) -> None:
         cell = self._cell

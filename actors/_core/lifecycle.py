@@ -31,7 +31,7 @@ async def start(cell: Cell) -> None:
     variables = cell.variables = cell.system.context.copy()
     try:
         actor = variables.run(_create_instance, cell)
-        if actor.context._needs_hook(actor, "start"):
+        if cell.context._needs_hook(actor, "start"):
             cell.trace = current.cause.get()
             await _run_start_hook(cell, actor)
         early_exit = cell.exit
@@ -88,11 +88,14 @@ async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
     if cell.restart_manager is not None:
         await cell.restart_manager.stop_children()
     actor = cell.release_instance()
-    if actor is not None and actor.context._needs_hook(actor, "stop"):
+    if actor is not None and cell.context._needs_hook(actor, "stop"):
         deadline = cell.system.clock.monotonic() + cell.spec.stop_seconds
-        if cell.hook_task is not None and not cell.hook_task.task.done():
-            cell.hook_task.request_stop(exit_, deadline)
+        hooks = cell.hook_task
+        if hooks is not None and not hooks.task.done() and hooks.task is not asyncio.current_task():
+            hooks.request_stop(exit_, deadline)
         else:
+            if hooks is not None:  # If ``start`` stops its own actor, its task must not wait for a request later.
+                hooks.stop_deadline = deadline
             cell.hook_task = HookTask(cell, actor)
             cell.hook_task.begin_stop(exit_, deadline)
     if cell.hook_task is not None and cell.hook_task.stop_deadline is not None:
@@ -182,7 +185,7 @@ def abort(cell: Cell) -> list[asyncio.Future[Any]]:
 def has_unfinished_stop_hook(cell: Cell) -> bool:
     """Whether the instance has a ``stop`` hook that runs or has yet to be called."""
     if cell.actor is not None:
-        return cell.actor.context._needs_hook(cell.actor, "stop")
+        return cell.context._needs_hook(cell.actor, "stop")
     return cell.hook_task is not None and not cell.hook_task.task.done()
 
 

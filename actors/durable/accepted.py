@@ -86,7 +86,7 @@ def _iter_frames(cell: Cell) -> Iterator[Frame]:
     """The messages that the actor is handling, in its handler or in ``later`` tasks, and the queued ones."""
     if cell.worker is not None and cell.frame is not None and cell.state is State.RUNNING:
         yield cell.frame
-    if cell.pending_replies and cell.actor is not None and (saver := cell.actor.context._find_saver()) is not None:
+    if cell.pending_replies and cell.actor is not None and (saver := cell.context._find_saver()) is not None:
         yield from saver.deferred_frames.values()
     yield from cell.box.urgent or ()
     yield from cell.box.normal

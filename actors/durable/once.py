@@ -49,7 +49,7 @@ class IdState(Enum):
 async def receive_once(cell: Cell, ask_id: str, message: Any) -> Any:
     """Takes the place of the actor's handler for an ask with an ID."""
     actor: Any = cell.actor
-    if (saver := actor.context._find_interceptor(StateSaver)) is None:
+    if (saver := cell.context._find_interceptor(StateSaver)) is None:
         raise Refused(UNSUPPORTED, f"{cell.path} has no Durable fields, so it cannot store the ID of an ask")
     return await IdentifiedAsk(cell, saver, ask_id, actor.keep_replies_seconds).receive(message)
 

@@ -11,7 +11,7 @@ from actors._core.cell import Cell
 from actors._core.interceptors import Handler, Interceptor
 from actors._core.owned import Later
 from actors.call import read_call
-from actors.errors import Refused
+from actors.errors import Refused, find_refusal
 from actors.log import LIBRARY_DIRECTORY
 from actors.processes.timing import JobLedger
 
@@ -28,8 +28,7 @@ class JobHandler(Interceptor):
         """The earliest time at which the current job can reach its limit, unless its wait has used up the allowance."""
         self._job_seconds = job_seconds
         self._step_began = 0.0
-        assert cell.actor is not None, "the worker runs"
-        cell.actor.context._attach(self)
+        cell.context._attach(self)
 
     async def receive(self, inner: Handler, message: Any) -> Any:
         frame = self.cell.frame
@@ -89,7 +88,7 @@ class JobSteps(Coroutine[Any, Any, Any]):
                 self._handler.end_job(None)
             raise
         except BaseException as error:
-            is_abandoned = isinstance(error, Refused) and error.code == ABANDONED
+            is_abandoned = isinstance(refusal := find_refusal(error), Refused) and refusal.code == ABANDONED
             is_interrupted = is_abandoned or isinstance(error, asyncio.CancelledError)
             self._handler.end_job(error if is_interrupted else None)
             raise

@@ -191,8 +191,11 @@ class MonitoredHandler(JobHandler):
 
 
 def _revoke_job(cell: Cell | None) -> None:
-    actor = None if cell is None else cell.actor
-    if actor is not None and (handler := actor.context._find_interceptor(MonitoredHandler)) is not None:
+    if (
+        cell is not None
+        and cell.actor is not None
+        and (handler := cell.context._find_interceptor(MonitoredHandler)) is not None
+    ):
         handler.is_revoked = True
 
 

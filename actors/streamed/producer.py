@@ -4,25 +4,28 @@ import asyncio
 from collections import deque
 from collections.abc import AsyncIterable, AsyncIterator, Awaitable
 from typing import Any
+from weakref import WeakValueDictionary
 
 from actors._core.asks import OK
-from actors._core.cell import Cell
+from actors._core.cell import Cell, Instance
 from actors._core.interceptors import Saver
 from actors._core.owned import ELSEWHERE, Later
 from actors.call import PLAIN, read_call
 from actors.errors import UNHANDLED, Refused
-from actors.log import warn_once
+from actors.log import log
 from actors.streamed.slot import WINDOW_BYTES, WINDOW_ITEMS, ItemSink, get_item_codec
 
 TURN_SECONDS = 0.001
 """After this time, an iterator that never awaits lets the event loop send its items and run other actors."""
 CONGESTION_SECONDS = 0.01
 
+_warned_instances = WeakValueDictionary[int, Instance]()
+
 
 async def receive_streamed(cell: Cell, message: Any) -> Any:
     """Takes the place of the actor's handler for a message that opens a stream."""
     assert cell.actor is not None, "a message is being handled"
-    placement, context = cell.system.placement, cell.actor.context
+    placement, context = cell.system.placement, cell.context
     if placement is not None and cell.frame and placement.postpone_stream(cell, cell.frame):
         return ELSEWHERE
     # The interceptors must see the stream as a ``later`` reply, so the producer goes beneath them.
@@ -31,9 +34,11 @@ async def receive_streamed(cell: Cell, message: Any) -> Any:
         result.__class__ is Later
         and result.to is None
         and cell.pending_replies % cell.spec.later + 1 == cell.spec.later
+        and id(cell.actor) not in _warned_instances
     ):
+        _warned_instances[id(cell.actor)] = cell.actor
         event = "an actor has reached its limit of open streams, and its messages wait"
-        warn_once(event, cell.path, actor=cell.path, limit=cell.spec.later, setting="later")
+        log.warning(event, actor=cell.path, limit=cell.spec.later, setting="later")
     return result
 
 
