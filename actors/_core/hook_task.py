@@ -74,7 +74,7 @@ class HookTask:
             self._waiter.set_result(None)
 
     def begin_stop(self, exit_: Exit, deadline: float) -> None:
-        """Call ``stop`` in a task of its own. It is not eager, so that the event loop runs between two actors' stops."""
+        """Call ``stop`` in a task of its own. It is not eager, so that other actors run between two stops."""
         self._exit, self.stop_deadline = exit_, deadline
         hooks = self._run_stop()
         hooks.send(None)  # A coroutine that has not begun could not catch a cancellation.
