@@ -14,7 +14,8 @@ def get_ready_queue(loop: asyncio.AbstractEventLoop) -> deque[asyncio.Handle] | 
     """The queue of ready callbacks, if ``loop`` is one of asyncio's own and not in debug mode; else None."""
     run_once = getattr(asyncio.BaseEventLoop, "_run_once", None)
     is_plain = getattr(type(loop), "_run_once", False) is run_once and hasattr(asyncio.Handle, "_run")
-    return getattr(loop, "_ready", None) if is_plain and not loop.get_debug() else None
+    is_own = is_plain and isinstance(loop, asyncio.SelectorEventLoop)
+    return getattr(loop, "_ready", None) if is_own and not loop.get_debug() else None
 
 
 async def run_ready_callbacks(loop: asyncio.AbstractEventLoop, ready: deque[asyncio.Handle]) -> int:
