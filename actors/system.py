@@ -27,7 +27,6 @@ from actors._core.runtime import Runtime, add_counts
 from actors._core.runtime import Tap as Tap
 from actors._core.shutdown import Shutdown
 from actors._core.worker import Workers
-from actors.actor import Actor
 from actors.clock import Clock
 from actors.codec import Frame
 from actors.errors import Escalated, NameTaken, StartFailed, StoreFailed, SystemClosed
@@ -52,7 +51,6 @@ from actors.trace import Trace
 if TYPE_CHECKING:
     import signal
 
-    from actors._core.interceptors import Handler
     from actors.durable.journal import Journal
     from actors.durable.storage import Storage
     from actors.durable.store import SharedStore, Store
@@ -495,11 +493,8 @@ class System(Runtime):
 
     # The methods that ``Runtime`` declares for lower-level modules
 
-    def _create_instance(self, cell: Cell) -> Actor:
-        return create_instance(cell)
-
-    def _build_marked_handler(self, cell: Cell, mark: str, ask_id: str) -> Handler:
-        return build_marked_handler(cell, mark, ask_id)
+    _create_instance = staticmethod(create_instance)
+    _build_marked_handler = staticmethod(build_marked_handler)
 
     def _create_stream_reader(self, ref: Ref[Any], message: Any, timeout: float | None, *, urgent: bool) -> Any:
         from actors.streamed.reader import StreamReader  # needed only here

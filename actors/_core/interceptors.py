@@ -20,8 +20,8 @@ Handler = Callable[[Any], Awaitable[Any]]
 class Interceptor(ABC):
     """Each hook gets ``inner``, which leads through the further interceptors to the actor's own hook."""
 
-    has_lifecycle = False
-    """Whether ``start`` and ``stop`` are needed even if the actor defines neither."""
+    needs_stop = False
+    """Whether ``stop`` is needed even if the actor does not define it."""
     deadline = math.inf
     """When the feature gives up on the current message."""
 
@@ -48,7 +48,7 @@ class StoredReminders(Protocol):
 class Saver(Interceptor):
     """The interceptor that stores an instance's state, and to which ``Context`` delegates for that."""
 
-    has_lifecycle = True
+    needs_stop = True
     has_stashed = False
     deferred_frames: dict[Awaitable[Any], Frame]
     """The messages whose ``later`` coroutines still run."""
@@ -94,11 +94,11 @@ class Intercepted:
             handler = partial(interceptor.receive, handler)
         return handler
 
-    def _needs_hook(self, actor: Instance, hook: str) -> bool:
-        """Whether calling ``start`` or ``stop`` has any effect."""
-        if self._interceptors and any(interceptor.has_lifecycle for interceptor in self._interceptors):
+    def _needs_stop(self, actor: Instance) -> bool:
+        """Whether calling ``stop`` has any effect."""
+        if self._interceptors and any(interceptor.needs_stop for interceptor in self._interceptors):
             return True
-        return actor._overrides_hook(hook)
+        return actor._overrides_hook("stop")
 
     def _call_start(self, actor: Instance) -> Awaitable[None]:
         start: Callable[[], Awaitable[None]] = actor.start

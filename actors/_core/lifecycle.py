@@ -11,6 +11,7 @@ from actors._core.cell import Cell, Instance, State
 from actors._core.hook_task import HookTask
 from actors._core.owned import get_task_name
 from actors._core.slips import describe_hook_error
+from actors.actor import Actor
 from actors.call import read_call
 from actors.errors import StartFailed
 from actors.exit import CRASHED, KILLED, SHUTDOWN, SYSTEM_STOPS, Exit, describe_error
@@ -31,7 +32,7 @@ async def start(cell: Cell) -> None:
     variables = cell.variables = cell.system.context.copy()
     try:
         actor = variables.run(_create_instance, cell)
-        if cell.context._needs_hook(actor, "start"):
+        if cell.context._interceptors or type(actor).start is not Actor.start:
             cell.trace = current.cause.get()
             await _run_start_hook(cell, actor)
         early_exit = cell.exit
@@ -88,7 +89,7 @@ async def tear_down_instance(cell: Cell, exit_: Exit) -> None:
     if cell.restart_manager is not None:
         await cell.restart_manager.stop_children()
     actor = cell.release_instance()
-    if actor is not None and cell.context._needs_hook(actor, "stop"):
+    if actor is not None and cell.context._needs_stop(actor):
         deadline = cell.system.clock.monotonic() + cell.spec.stop_seconds
         hooks = cell.hook_task
         if hooks is not None and not hooks.task.done() and hooks.task is not asyncio.current_task():
@@ -185,7 +186,7 @@ def abort(cell: Cell) -> list[asyncio.Future[Any]]:
 def has_unfinished_stop_hook(cell: Cell) -> bool:
     """Whether the instance has a ``stop`` hook that runs or has yet to be called."""
     if cell.actor is not None:
-        return cell.context._needs_hook(cell.actor, "stop")
+        return cell.context._needs_stop(cell.actor)
     return cell.hook_task is not None and not cell.hook_task.task.done()
 
 
