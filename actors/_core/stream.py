@@ -142,6 +142,7 @@ class Stream:
     def _enqueue_message(self, key: Any, message: Message, trace: Trace | None) -> None:
         self._queue[key] = message, trace
         if self._sender_task is None:
+            self._cell.system.workers.stream_bursts += 1
             self._sender_task = start_background(self._cell, self._send_all(), f"stream to {self.to.path}", sends=True)
 
     async def _wait_for_room(self, message: Message) -> bool:
@@ -169,6 +170,7 @@ class Stream:
     async def _send_burst(self) -> None:
         burst = [self._queue.popitem(last=False)[1] for _ in range(min(self._credit, len(self._queue)))]
         self._admit_waiting_senders()
+        self._cell.system.workers.stream_bursts += 1
         self._outstanding = len(burst)
         self._sent += len(burst)
         while self._holds:

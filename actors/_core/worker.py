@@ -52,6 +52,7 @@ class Workers:
         self._waiters: list[asyncio.Future[None]] = []
         self._wake_pending = False  # ``_wake_up`` is scheduled
         self._stopped = False
+        self.stream_bursts = 0  # counts what streams have begun to send
         self._busy_count = 0  # of batches, clean-ups and restarts
         # A test loop varies ``_direct_asks_left``.
         self._choose: Callable[[int], int] = getattr(system.loop, "_choose_step_count", int)
@@ -114,10 +115,15 @@ class Workers:
 
     async def until_idle(self) -> None:
         """Wait until no actor has a message that it could handle now, no handler runs and no restart is in progress."""
-        while not self.idle():
-            waiter = self._system.loop.create_future()
-            self._waiters.append(waiter)
-            await waiter
+        bursts = 0
+        while not self.idle() or bursts != self.stream_bursts:
+            if self.idle():  # Between two bursts, the task of a stream needs two turns of the event loop.
+                bursts = self.stream_bursts
+                await asyncio.tasks.sleep(0)
+                await asyncio.tasks.sleep(0)
+            else:
+                self._waiters.append(waiter := self._loop.create_future())
+                await waiter
 
     def _notify_if_idle(self) -> None:
         if self._waiters and self.idle():

@@ -189,3 +189,22 @@ async def test_a_topic_has_a_bound_of_subscribers(monkeypatch: pytest.MonkeyPatc
         await topic.ask(Subscribe((await Probe.spawn(system)).ref))
         with pytest.raises(Refused, match="full"):
             await topic.ask(Subscribe((await Probe.spawn(system)).ref))
+
+
+@pytest.mark.parametrize("count", [1, 100, 1000])
+async def test_the_system_is_idle_only_when_a_topic_has_delivered_its_messages(count):
+    class Count(Tell):
+        pass
+
+    class Counter(Actor):
+        async def receive(self, message: Count):
+            seen.append(message)
+
+    seen = []
+    async with System() as system:
+        topic = await system.spawn(Topic)
+        await topic.ask(Subscribe(await system.spawn(Counter), capacity=count))
+        for _ in range(count):
+            await topic.tell(Count())
+        await system.idle()
+        assert len(seen) == count
