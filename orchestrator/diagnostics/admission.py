@@ -9,6 +9,7 @@ from orchestrator.diagnostics.search import (
     DryRun,
     RootCause,
     Search,
+    ask,
     get_object,
 )
 from orchestrator.diagnostics.text import (
@@ -24,7 +25,7 @@ ACCESS_DENIED = "cannot create resource"
 
 def explain_refusal(creator_kind: Kind, creator: Object, kind: Kind, manifest: Object) -> Search[RootCause | None]:
     """Explain why ``creator`` cannot create ``manifest`` now; None if the API server would accept the manifest."""
-    status: Object | None = yield DryRun(kind, creator["metadata"]["namespace"], manifest)
+    status = yield from ask(DryRun(kind, creator["metadata"]["namespace"], manifest))
     if status is None:
         return None
     prefix, message = f"{object_title(creator_kind, creator)} cannot create {kind.resource}", status.get("message", "")

@@ -13,16 +13,8 @@ from orchestrator.client.kinds import PODS, Kind
 from orchestrator.controllers.jobs.cronjob import parse_schedule_or_error
 from orchestrator.diagnostics.containers import get_runtime_name
 from orchestrator.diagnostics.other import iter_conditions
-from orchestrator.diagnostics.search import (
-    FORBIDDEN,
-    ReadAll,
-    ReadObjects,
-    Search,
-    get_object,
-    list_views,
-    read_time,
-    to_view,
-)
+from orchestrator.diagnostics.permissions import describe_forbidden_kinds, record_forbidden_reads
+from orchestrator.diagnostics.search import Search, get_object, list_views, read_time, to_view
 from orchestrator.diagnostics.sources import iter_environment_sources, iter_volume_sources
 from orchestrator.diagnostics.surprises import list_ingress_routes
 from orchestrator.diagnostics.text import format_labels, get_labels, is_condition_true, name_workload, object_title
@@ -41,20 +33,10 @@ def summarize_object(kind: Kind, name: str, namespace: str = "", checks: Sequenc
 
     ``checks`` are the results of ``traffic.connection``; None if no connection was tried.
     """
-    search, response, gaps = _list_facts(kind, name, namespace, checks), None, list[str]()
-    while True:
-        try:
-            query = search.send(response)
-        except StopIteration as end:
-            facts = "; ".join(
-                filter(None, (*end.value, f"not checked: {format_names(gaps)}, which you may not read" * bool(gaps)))
-            )
-            return f"{kind.kind.lower()}/{name} shows no problem{f': {facts}' if facts else ''}"
-        response = yield query
-        if response is FORBIDDEN:
-            assert isinstance(query, ReadObjects | ReadAll)
-            gaps.append(query.kind.resource)
-            response = [] if isinstance(query, ReadObjects) and not query.name else None
+    clauses, forbidden = yield from record_forbidden_reads(_list_facts(kind, name, namespace, checks))
+    gaps = describe_forbidden_kinds(query.kind for query in forbidden)
+    facts = "; ".join(filter(None, (*clauses, gaps and f"not checked: {gaps}")))
+    return f"{kind.kind.lower()}/{name} shows no problem{f': {facts}' if facts else ''}"
 
 
 def _list_facts(kind: Kind, name: str, namespace: str, checks: Sequence[str] | None) -> Facts:

@@ -1,8 +1,8 @@
 """The reads of a diagnosis, and the two ways to perform them."""
 
 from collections.abc import Awaitable, Callable, Generator, Sequence
-from enum import StrEnum
-from typing import Any
+from enum import Enum, StrEnum
+from typing import Any, Final, cast
 
 import msgspec
 
@@ -15,26 +15,44 @@ MAX_EVALUATED = 10_000
 """The most objects of one kind on which a plan or the scheduler is evaluated, which takes about a second of CPU."""
 LOG_LINES, LOG_BYTES = 30, 16_384
 """How much of a log's tail is searched for the cause of a crash."""
-FORBIDDEN = object()
-"""The response to a ``ReadObjects``, ``ReadAll`` or ``CheckMissing`` that is forbidden. See ``permissions``."""
 
 
-class ReadObjects(msgspec.Struct, frozen=True):
-    """One request. With a name the response is the object, or None; without one it is a list of objects."""
+class Forbidden(Enum):
+    """The response to a read that the user may not make. ``permissions`` reports such reads."""
+
+    FORBIDDEN = "forbidden"
+
+
+FORBIDDEN: Final = Forbidden.FORBIDDEN
+
+
+class Query[Response](msgspec.Struct, frozen=True):
+    """A read, whose ``Response`` is available through ``ask``."""
+
+
+class ReadObject(Query[Object | Forbidden | None], frozen=True):
+    """One object; None if it does not exist."""
+
+    kind: Kind
+    namespace: str
+    name: str
+
+
+class ReadObjects(Query[list[Object] | Forbidden], frozen=True):
+    """The matching objects that one request returns."""
 
     kind: Kind
     namespace: str = ""
-    name: str = ""
     labels: str = ""
     fields: str = ""
     optional: bool = False
     """Whether a forbidden list counts as empty, because the diagnosis concludes nothing from an empty list."""
     incidental: bool = False
-    """Whether an optional list is made for every object alike, so that the answer does not mention its refusal."""
+    """Whether an optional list is made for every object alike, so that its refusal alone is no cause."""
 
 
-class ReadAll(msgspec.Struct, frozen=True):
-    """A complete list of ``EncodedObject``; None if it may not be read or has over ``limit`` objects."""
+class ReadAll(Query[list[EncodedObject] | Forbidden | None], frozen=True):
+    """A complete list; None if it cannot be read or has over ``limit`` objects."""
 
     kind: Kind
     namespace: str = ""
@@ -43,11 +61,11 @@ class ReadAll(msgspec.Struct, frozen=True):
     limit: int = MAX_EVALUATED
 
 
-class ReadTime(msgspec.Struct, frozen=True):
+class ReadTime(Query[float], frozen=True):
     """The current time in Unix seconds."""
 
 
-class DryRun(msgspec.Struct, frozen=True):
+class DryRun(Query[Object | None], frozen=True):
     """A create that stores nothing. The response is the ``Status`` of the refusal, or None if it is accepted."""
 
     kind: Kind
@@ -55,15 +73,15 @@ class DryRun(msgspec.Struct, frozen=True):
     manifest: Object
 
 
-class CheckMissing(msgspec.Struct, frozen=True):
-    """Whether an object is known not to exist. False also if the user may not read it."""
+class CheckMissing(Query[bool | Forbidden], frozen=True):
+    """Whether an object is known not to exist."""
 
     kind: Kind
     namespace: str
     name: str
 
 
-class ReadVersions(msgspec.Struct, frozen=True):
+class ReadVersions(Query[list[Object]], frozen=True):
     """A request for the last versions of an object, oldest first, from ``/podium/v1/history``.
 
     The object need not exist any more. The response is an empty list if nothing is recorded.
@@ -97,13 +115,13 @@ class Subject(msgspec.Struct, frozen=True):
         return self.title if self.namespace in ("", "default") else f"{self.title} in {self.namespace}"
 
 
-class ReadChange(msgspec.Struct, frozen=True):
+class ReadChange(Query[Subject | None], frozen=True):
     """The ``Subject`` that was written at a revision; None if that is not recorded, or may not be read."""
 
     revision: int
 
 
-class ReadLog(msgspec.Struct, frozen=True):
+class ReadLog(Query[str], frozen=True):
     """The end of a container's log as text; "" where it cannot be read."""
 
     namespace: str
@@ -113,7 +131,7 @@ class ReadLog(msgspec.Struct, frozen=True):
     """Whether to read the log of the container's previous run instead of the current one."""
 
 
-class Connect(msgspec.Struct, frozen=True):
+class Connect(Query[str | Forbidden | None], frozen=True):
     """Opens a connection to a port of a pod, as a port-forward does, and closes it without sending anything.
 
     The response is "" after a success, the error after a failure, ``FORBIDDEN``, or None if nothing was tried.
@@ -124,8 +142,10 @@ class Connect(msgspec.Struct, frozen=True):
     port: int
 
 
-ReadQuery = ReadObjects | ReadAll | ReadTime | DryRun | CheckMissing | ReadVersions | ReadChange | ReadLog | Connect
-type Search[Result] = Generator[ReadQuery, Any, Result]
+ObjectRead = ReadObject | ReadObjects | ReadAll | CheckMissing
+ReadQuery = ObjectRead | ReadTime | DryRun | ReadVersions | ReadChange | ReadLog | Connect
+type Search[Result] = Generator[ReadQuery, object, Result]
+"""A plain ``yield`` gives an ``object``. Only ``ask`` gives a usable response, whose type includes ``Forbidden``."""
 
 
 class State(StrEnum):
@@ -168,23 +188,33 @@ class RootCause(msgspec.Struct, frozen=True):
         return f"{self.sentence}. Next: {self.next}" if self.next else self.sentence
 
 
+def ask[Response](query: Query[Response]) -> Search[Response]:
+    return cast("Response", (yield cast("ReadQuery", query)))
+
+
 def get_object(kind: Kind, name: str, namespace: str = "") -> Search[Object | None]:
     """The object; None if it does not exist or may not be read."""
-    obj: Object | None = yield ReadObjects(kind, namespace, name)
-    return obj
+    obj = (yield from ask(ReadObject(kind, namespace, name))) if name else None
+    return None if obj is FORBIDDEN else obj
 
 
 def is_missing(kind: Kind, name: str, namespace: str = "") -> Search[bool]:
-    missing: bool = yield CheckMissing(kind, namespace, name)
-    return missing
+    """Whether the object is known not to exist. False also if the user may not read it."""
+    return (yield from ask(CheckMissing(kind, namespace, name))) is True
 
 
 def list_objects(
-    kind: Kind, namespace: str = "", *, labels: str = "", fields: str = "", optional: bool = False
+    kind: Kind,
+    namespace: str = "",
+    *,
+    labels: str = "",
+    fields: str = "",
+    optional: bool = False,
+    incidental: bool = False,
 ) -> Search[list[Object]]:
-    """The matching objects. If the user may not list them, the diagnosis ends, unless the list is ``optional``."""
-    objects: list[Object] = yield ReadObjects(kind, namespace, "", labels, fields, optional)
-    return objects
+    """The matching objects. If the user may not list them, the diagnosis is void, unless the list is ``optional``."""
+    objects = yield from ask(ReadObjects(kind, namespace, labels, fields, optional, incidental))
+    return [] if objects is FORBIDDEN else objects
 
 
 class ViewedItems(SharedList[EncodedObject]):
@@ -197,11 +227,11 @@ class ViewedItems(SharedList[EncodedObject]):
 
 def list_views(kind: Kind, namespace: str = "", *, labels: str = "") -> Search[list[View] | None]:
     """All matching objects in the form that plans take; None if they cannot all be read."""
-    items: list[EncodedObject] | None = yield ReadAll(kind, namespace, labels)
+    items = yield from ask(ReadAll(kind, namespace, labels))
     if isinstance(items, ViewedItems):
         return items.views
     parts = PartDecoder()
-    return None if items is None else [View(item, parts) for item in items]
+    return None if items is None or items is FORBIDDEN else [View(item, parts) for item in items]
 
 
 def to_view(obj: Object) -> View:
@@ -209,19 +239,16 @@ def to_view(obj: Object) -> View:
 
 
 def read_time() -> Search[float]:
-    now: float = yield ReadTime()
-    return now
+    return ask(ReadTime())
 
 
 def list_versions(kind: Kind, name: str, namespace: str = "", limit: int = 5) -> Search[list[Object]]:
-    versions: list[Object] = yield ReadVersions(kind, namespace, name, limit)
-    return versions
+    return ask(ReadVersions(kind, namespace, name, limit))
 
 
 def read_log(pod: Object, container: str, *, previous: bool) -> Search[str]:
     meta = pod["metadata"]
-    text: str = yield ReadLog(meta["namespace"], meta["name"], container, previous)
-    return text
+    return ask(ReadLog(meta["namespace"], meta["name"], container, previous))
 
 
 def run_search[Result](search: Search[Result], read: Callable[[ReadQuery], Any]) -> Result:

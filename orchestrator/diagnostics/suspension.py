@@ -4,7 +4,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client import boundary
 from orchestrator.client.kinds import EVENTS, Kind
-from orchestrator.diagnostics.search import ReadObjects, RootCause, Search, read_time
+from orchestrator.diagnostics.search import RootCause, Search, list_objects, read_time
 from orchestrator.diagnostics.text import event_timestamp, list_warnings, object_title, to_clause
 
 CURRENT_SECONDS = 3 * boundary.MAX_RETRY_SECONDS
@@ -23,7 +23,7 @@ def explain_suspension(kind: Kind, obj: Object) -> Search[RootCause | None]:
         return None
     fields = f"involvedObject.uid={uid}"
     namespace = metadata.get("namespace") or "default"
-    events: list[Object] = yield ReadObjects(EVENTS, namespace, fields=fields, optional=True, incidental=True)
+    events = yield from list_objects(EVENTS, namespace, fields=fields, optional=True, incidental=True)
     for event in sorted(suspensions, key=event_timestamp, reverse=True):
         text = event.get("message", "").removeprefix(boundary.SUSPENDED_PREFIX)
         component, _, cause = text.partition(boundary.CAUSE_SEPARATOR)

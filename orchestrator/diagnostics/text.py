@@ -9,7 +9,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import controller_of
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import EVENTS, Kind
-from orchestrator.diagnostics.search import ReadObjects, Search, State, list_objects, read_time
+from orchestrator.diagnostics.search import Search, State, list_objects, read_time
 
 WARNINGS_ONLY = "type=Warning"
 STARTING_SECONDS = 30.0
@@ -124,8 +124,7 @@ def list_warnings(obj: Object, uid: str = "") -> Search[list[Object]]:
 
 def list_warnings_by_uid(namespace: str, uid: str) -> Search[list[Object]]:
     fields = f"{WARNINGS_ONLY},involvedObject.uid={uid}"
-    events: list[Object] = yield ReadObjects(EVENTS, namespace, fields=fields, optional=True, incidental=True)
-    return events
+    return list_objects(EVENTS, namespace, fields=fields, optional=True, incidental=True)
 
 
 def judge_wait(since: str | None, seconds: float = STARTING_SECONDS) -> Search[State]:

@@ -16,7 +16,15 @@ from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.facts import summarize_object
 from orchestrator.diagnostics.report import format_chain
-from orchestrator.diagnostics.search import ReadLog, ReadObjects, ReadQuery, RootCause, Subject, run_search_async
+from orchestrator.diagnostics.search import (
+    ReadLog,
+    ReadObject,
+    ReadObjects,
+    ReadQuery,
+    RootCause,
+    Subject,
+    run_search_async,
+)
 from orchestrator.ui import reads
 from orchestrator.ui.log_tail import LogReader, read_log_tail
 from orchestrator.ui.reasons import build_chain_response
@@ -35,17 +43,17 @@ async def find_reason(
     """Why the object is in its state. None: nothing is wrong with it."""
 
     async def perform_read(query: ReadQuery) -> Any:
-        if not isinstance(query, ReadObjects):
+        if not isinstance(query, ReadObject | ReadObjects):
             return await reads.perform_read(api, identity, query, now, read_log)
         try:
-            if not query.name:
+            if isinstance(query, ReadObjects):
                 listing = await client.list(query.kind, query.namespace, labels=query.labels, fields=query.fields)
                 return listing.objects()
             return await client.get(query.kind, query.name, query.namespace)
         except StatusError as error:
             if error.code != 404:
                 raise
-            return None if query.name else []
+            return None if isinstance(query, ReadObject) else []
 
     return await run_search_async(explain_object(kind, name, namespace if kind.namespaced else ""), perform_read)
 

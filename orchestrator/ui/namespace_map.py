@@ -25,7 +25,7 @@ from orchestrator.client.kinds import (
 )
 from orchestrator.client.view import View
 from orchestrator.diagnostics.diagnosis import explain_object
-from orchestrator.diagnostics.search import FORBIDDEN, CheckMissing, RootCause, Search, State, Subject
+from orchestrator.diagnostics.search import FORBIDDEN, CheckMissing, RootCause, Search, State, Subject, ask
 from orchestrator.diagnostics.service import explain_port_mismatch
 from orchestrator.diagnostics.survey.problems import WORKLOAD_KINDS
 from orchestrator.diagnostics.survey.snapshot import Snapshot
@@ -64,10 +64,8 @@ def build_map(namespace: str, route_kinds: Sequence[Kind] = ()) -> Search[Object
     """The response of ``/podium/v1/map``."""
     snapshot = Snapshot(namespace)
     plain_kinds = (INGRESSES, *route_kinds, SERVICES, HORIZONTALPODAUTOSCALERS, PERSISTENTVOLUMECLAIMS)
-    yield from snapshot.load((*plain_kinds, *WORKLOAD_KINDS, PODS, CONFIGMAPS, SECRETS))
-    gaps = {"you may not list": snapshot.forbidden, "could not be listed": snapshot.unread}
-    unchecked = [f"{', '.join(kind.resource for kind in kinds)}, which {why}" for why, kinds in gaps.items() if kinds]
     yield from snapshot.load_warnings()
+    yield from snapshot.load((*plain_kinds, *WORKLOAD_KINDS, PODS, CONFIGMAPS, SECRETS))
     workloads = _group_pods(snapshot)
     members = [*_iter_members(snapshot, plain_kinds), *workloads]
     if len(members) > MAX_MAP_OBJECTS:
@@ -75,7 +73,15 @@ def build_map(namespace: str, route_kinds: Sequence[Kind] = ()) -> Search[Object
     graph = Graph(snapshot, workloads)
     for member in members:
         yield from snapshot.run(graph.add_member(member))
-    return {"nodes": list(graph.nodes.values()), "links": list(graph.links.values()), "unchecked": unchecked}
+    return {"nodes": list(graph.nodes.values()), "links": list(graph.links.values()), "unchecked": _list_gaps(snapshot)}
+
+
+def _list_gaps(snapshot: Snapshot) -> list[str]:
+    """What the map may lack."""
+    causes = {"you may not list": snapshot.forbidden, "could not be listed": snapshot.unread}
+    gaps = [f"{', '.join(kind.resource for kind in kinds)}, which {why}" for why, kinds in causes.items() if kinds]
+    reads = snapshot.describe_forbidden_reads()
+    return [*gaps, f"problems that involve {reads}"] if reads else gaps
 
 
 def find_broken_links(subject: Subject, view: View) -> Search[list[RootCause]]:
@@ -87,7 +93,7 @@ def find_broken_links(subject: Subject, view: View) -> Search[list[RootCause]]:
     for reference in _iter_references(member):
         if reference.name and reference.check is not None and (cause := (yield from reference.check())):
             target = Subject(reference.kind, subject.namespace, reference.name)
-            if (yield CheckMissing(target.kind, target.namespace, target.name)) is not FORBIDDEN:
+            if (yield from ask(CheckMissing(target.kind, target.namespace, target.name))) is not FORBIDDEN:
                 causes.setdefault(target.title, msgspec.structs.replace(cause, culprit=target.title))
     return list(causes.values())
 
@@ -147,7 +153,7 @@ class Graph:
     def _follow_reference(self, source: Subject, reference: Reference, diagnosis: RootCause | None) -> Search[None]:
         """An optional reference is broken only if the ``diagnosis`` of its source blames the missing target."""
         target = Subject(reference.kind, source.namespace, reference.name)
-        is_missing = yield CheckMissing(target.kind, target.namespace, target.name)
+        is_missing = yield from ask(CheckMissing(target.kind, target.namespace, target.name))
         if is_missing is FORBIDDEN:
             return
         if reference.check is not None:

@@ -19,6 +19,7 @@ from orchestrator.diagnostics.search import (
     DryRun,
     ReadAll,
     ReadChange,
+    ReadObject,
     ReadObjects,
     ReadQuery,
     ReadTime,
@@ -47,7 +48,7 @@ async def perform_read(
     ``now`` is the cluster's time. It defaults to the time of the event loop. Without ``read_log``, logs are empty.
     """
     match query:
-        case ReadObjects() if query.name:
+        case ReadObject():
             response = await send_read(api, identity, get(query.kind, query.name, query.namespace))
             if response.code == 403:
                 return FORBIDDEN

@@ -64,11 +64,11 @@ async def build_why_response(
 
     With ``connect``, a pod of a Service or an Ingress must accept a connection. ``host`` is passed to ``find_address``.
     """
-    search = _answer_why(subject, with_facts=with_facts, may_connect=connect is not None, host=host)
+    search = answer_why(subject, with_facts=with_facts, may_connect=connect is not None, host=host)
     return await perform_search(api, identity, search, offloader, now, read_log, connect)
 
 
-def _answer_why(subject: Subject, *, with_facts: bool, may_connect: bool, host: str) -> Search[Object]:
+def answer_why(subject: Subject, *, with_facts: bool, may_connect: bool, host: str) -> Search[Object]:
     kind, name, namespace = subject.kind, subject.name, subject.namespace
     cause, checks, address = (yield from explain_object(kind, name, namespace)), None, None
     if cause is None and with_facts and kind in (kinds.SERVICES, kinds.INGRESSES):

@@ -313,7 +313,8 @@ async def collect_first_lines() -> str:
     return "\n".join(lines) + "\n"
 
 
-async def _diagnose_situations(cluster: Cluster, situations: list[RecordedSituation]) -> AsyncIterator[str]:
+async def prepare_situations(cluster: Cluster, situations: list[RecordedSituation]) -> dict[str, str]:
+    """Returns the namespace of each situation, by its name."""
     cluster.behave(*RULES)
     names = {situation.name: situation.name.replace(" ", "-").replace(",", "") for situation in situations}
     for situation in situations:
@@ -328,6 +329,11 @@ async def _diagnose_situations(cluster: Cluster, situations: list[RecordedSituat
         if situation.act is not None:
             await situation.act(cluster, names[situation.name])
     await cluster.advance(seconds=LAST_SECONDS)
+    return names
+
+
+async def _diagnose_situations(cluster: Cluster, situations: list[RecordedSituation]) -> AsyncIterator[str]:
+    names = await prepare_situations(cluster, situations)
     for situation in situations:
         diagnosis = await cluster.why(situation.about, namespace=names[situation.name])
         for pattern, text in GENERATED_PATTERNS:

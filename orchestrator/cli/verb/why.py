@@ -30,8 +30,10 @@ from orchestrator.diagnostics.search import (
     LOG_LINES,
     CheckMissing,
     DryRun,
+    ObjectRead,
     ReadAll,
     ReadLog,
+    ReadObject,
     ReadObjects,
     ReadQuery,
     ReadTime,
@@ -169,7 +171,7 @@ def _select_subjects(session: CommandSession, args: Sequence[str]) -> list[Subje
 
 
 def _exists(session: CommandSession, subject: Subject) -> bool:
-    return _perform_read(session, ReadObjects(subject.kind, subject.namespace, subject.name)) not in (None, FORBIDDEN)
+    return _perform_read(session, ReadObject(subject.kind, subject.namespace, subject.name)) not in (None, FORBIDDEN)
 
 
 def _diagnose_first_problem(
@@ -199,10 +201,10 @@ def _perform_read(session: CommandSession, request: ReadQuery) -> Any:
     """Perform one read of a diagnosis. The result is empty if the server lacks the data."""
     try:
         match request:
+            case ReadObject():
+                return session.get(_kind_to_resource(request.kind), request.name, request.namespace)
             case ReadObjects():
                 resource = _kind_to_resource(request.kind)
-                if request.name:
-                    return session.get(resource, request.name, request.namespace)
                 return session.list(resource, request.namespace, labels=request.labels, fields=request.fields)
             case ReadAll():
                 return _fetch_complete_list(session, request)
@@ -226,7 +228,7 @@ def _perform_read(session: CommandSession, request: ReadQuery) -> Any:
     except ApiError as error:
         if isinstance(request, DryRun):
             return error.status
-        if error.code == 403 and isinstance(request, ReadObjects | ReadAll | CheckMissing):
+        if error.code == 403 and isinstance(request, ObjectRead):
             return FORBIDDEN
         if error.code not in (400, 403, 404, 500):
             raise
@@ -236,7 +238,7 @@ def _perform_read(session: CommandSession, request: ReadQuery) -> Any:
 def _get_empty_result(request: ReadQuery) -> Any:
     if isinstance(request, ReadLog):
         return ""
-    return None if isinstance(request, ReadAll) or (isinstance(request, ReadObjects) and request.name) else []
+    return None if isinstance(request, ReadAll | ReadObject) else []
 
 
 def _fetch_complete_list(session: CommandSession, request: ReadAll) -> list[EncodedObject] | None:

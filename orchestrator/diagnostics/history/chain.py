@@ -13,7 +13,7 @@ from orchestrator.apimachinery.meta import controller_of
 from orchestrator.client.kinds import NAMESPACES, PODS
 from orchestrator.diagnostics.deletions.deleted import BUILT_IN_KINDS
 from orchestrator.diagnostics.fields import changed_fields
-from orchestrator.diagnostics.search import ReadChange, ReadVersions, RootCause, Search, Subject
+from orchestrator.diagnostics.search import ReadChange, ReadVersions, RootCause, Search, Subject, ask
 from orchestrator.diagnostics.text import describe_writer
 
 LAST_CHANGES = 4
@@ -109,15 +109,14 @@ def _follow_causes(subject: Subject, revision: int, steps: StepsByRevision) -> S
             return
         steps[revision] = _build_step(subject, versions[0] if len(versions) > 1 else None, versions[-1])
         revision = steps[revision].cause
-        cause_subject: Subject | None = (yield ReadChange(revision)) if revision and revision not in steps else None
+        cause_subject = (yield from ask(ReadChange(revision))) if revision and revision not in steps else None
         if cause_subject is None:
             return
         subject = cause_subject
 
 
 def _read_versions(subject: Subject, limit: int, *, before: int = 0, status: bool = True) -> Search[list[Object]]:
-    versions: list[Object] = yield ReadVersions(subject.kind, subject.namespace, subject.name, limit, before, status)
-    return versions
+    return ask(ReadVersions(subject.kind, subject.namespace, subject.name, limit, before, status))
 
 
 def _build_step(subject: Subject, before: Object | None, version: Object) -> ChainStep:

@@ -8,7 +8,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.managed_fields.field_sets import difference
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.diagnostics.fields import list_all_changes
-from orchestrator.diagnostics.search import ReadVersions, RootCause, Search, Subject, read_time
+from orchestrator.diagnostics.search import ReadVersions, RootCause, Search, Subject, ask, read_time
 from orchestrator.diagnostics.text import describe_writer
 
 TURNS = 6
@@ -36,8 +36,9 @@ class Change(NamedTuple):
 
 def explain_overwrites(subject: Subject) -> Search[RootCause | None]:
     for status in (True, False):  # The changes of a busy status can displace those of the spec.
-        versions = yield ReadVersions(subject.kind, subject.namespace, subject.name, SEARCHED_VERSIONS, status=status)
-        if len(versions or ()) <= TURNS:
+        query = ReadVersions(subject.kind, subject.namespace, subject.name, SEARCHED_VERSIONS, status=status)
+        versions = yield from ask(query)
+        if len(versions) <= TURNS:
             return None
         now = yield from read_time()
         for field, turns in _list_last_turns(versions):

@@ -62,8 +62,9 @@ def survey_cluster(namespace: str = "", find_broken_links: FindBrokenLinks | Non
     snapshot = Snapshot(namespace)
     yield from snapshot.load((kinds.NODES, *NAMESPACED_KINDS, *(() if namespace else CLUSTER_KINDS)))
     yield from snapshot.load_warnings()
-    definitions = Snapshot("")  # Most users may not list definitions, which is no gap if they use no custom kind.
+    definitions = Snapshot("")
     yield from definitions.load([kinds.CUSTOMRESOURCEDEFINITIONS])
+    snapshot.forbidden += definitions.forbidden if namespace else []
     yield from snapshot.load(
         read_defined_kind(view.object)
         for index in definitions.indexes.values()
@@ -176,6 +177,8 @@ def _describe_gaps(snapshot: Snapshot, entries: list[Entry]) -> Iterator[str]:
     """What the survey has not checked."""
     if snapshot.forbidden:
         yield f"{', '.join(kind.resource for kind in snapshot.forbidden)}, which you may not list"
+    if gaps := snapshot.describe_forbidden_reads():
+        yield gaps
     if snapshot.unread:
         resources = ", ".join(kind.resource for kind in snapshot.unread)
         yield f"{resources}, which could not be listed or are more than {MAX_OBJECTS:,}; select a namespace"

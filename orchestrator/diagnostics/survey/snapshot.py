@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable
 from functools import cached_property
-from typing import Any
 
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.label_indexes import LabelIndex
@@ -10,16 +9,20 @@ from orchestrator.apimachinery.selectors import parse_label_selector
 from orchestrator.client.kinds import EVENTS, PODS, Kind
 from orchestrator.client.view import PartDecoder, View
 from orchestrator.diagnostics.indexes import SharedList
+from orchestrator.diagnostics.permissions import describe_forbidden_kinds
 from orchestrator.diagnostics.search import (
     FORBIDDEN,
     MAX_EVALUATED,
     CheckMissing,
     DryRun,
+    ObjectRead,
     ReadAll,
+    ReadObject,
     ReadObjects,
     ReadQuery,
     Search,
     ViewedItems,
+    ask,
 )
 from orchestrator.diagnostics.text import WARNINGS_ONLY
 
@@ -48,7 +51,7 @@ class KindIndex:
 
 
 class Snapshot:
-    """The objects of ``namespace``, or of all namespaces for "". Any other read is made once and remembered."""
+    """The objects of ``namespace``, or of all namespaces for "". object other read is made once and remembered."""
 
     def __init__(self, namespace: str) -> None:
         self.namespace = namespace
@@ -58,7 +61,7 @@ class Snapshot:
         """The kinds that have too many objects, or whose list has failed."""
         self.warnings: dict[str, list[Object]] | None = None
         """The Warning Events by the UID of their object; None if they could not be read."""
-        self._responses: dict[ReadQuery, Any] = {}
+        self._responses: dict[ReadQuery, object] = {}
         self._evaluated_pods = 0
 
     def load(self, kinds: Iterable[Kind]) -> Search[None]:
@@ -75,8 +78,17 @@ class Snapshot:
     def list_views(self, kind: Kind) -> list[View]:
         return self.indexes[kind].views if kind in self.indexes else []
 
+    def describe_forbidden_reads(self) -> str:
+        """The kinds that diagnoses were forbidden to read, except those in ``forbidden``; "" if there are none."""
+        refused = (query for query, response in self._responses.items() if response is FORBIDDEN)
+        return describe_forbidden_kinds(
+            {query.kind for query in refused if isinstance(query, ObjectRead)} - {*self.forbidden}
+        )
+
     def _list_items(self, kind: Kind, fields: str = "") -> Search[list[EncodedObject] | None]:
-        items = yield ReadAll(kind, self.namespace if kind.namespaced else "", fields=fields, limit=MAX_OBJECTS)
+        items = yield from ask(
+            ReadAll(kind, self.namespace if kind.namespaced else "", fields=fields, limit=MAX_OBJECTS)
+        )
         if isinstance(items, list):
             return items
         (self.forbidden if items is FORBIDDEN else self.unread).append(kind)
@@ -84,7 +96,7 @@ class Snapshot:
 
     def run[Result](self, search: Search[Result]) -> Search[Result]:
         """Run ``search``, and pass on only the reads that the snapshot cannot answer."""
-        response = None
+        response: object = None
         while True:
             try:
                 query = search.send(response)
@@ -93,7 +105,7 @@ class Snapshot:
                 return result
             response = yield from self._answer(query)
 
-    def _answer(self, query: ReadQuery) -> Search[Any]:
+    def _answer(self, query: ReadQuery) -> Search[object]:
         if isinstance(query, DryRun):
             return (yield query)
         if query == ReadAll(PODS) and self._evaluated_pods > MAX_EVALUATED:
@@ -103,10 +115,10 @@ class Snapshot:
             self._evaluated_pods += len(response) if isinstance(response, list) else 0
         return response
 
-    def _read(self, query: ReadQuery) -> Search[Any]:
+    def _read(self, query: ReadQuery) -> Search[object]:
         if isinstance(query, ReadObjects) and query.kind == EVENTS and not self._covers(EVENTS, query.namespace):
             return []  # The Events of nodes are in the default namespace, which is not the subject.
-        if isinstance(query, ReadObjects | ReadAll | CheckMissing) and self._covers(query.kind, query.namespace):
+        if isinstance(query, ObjectRead) and self._covers(query.kind, query.namespace):
             fields, index = getattr(query, "fields", ""), self.indexes.get(query.kind)
             if index is not None and not fields:
                 if query not in self._responses:
@@ -122,11 +134,11 @@ class Snapshot:
         return not kind.namespaced or self.namespace in ("", namespace)
 
 
-def _read_index(index: KindIndex, query: ReadObjects | ReadAll | CheckMissing) -> Any:
+def _read_index(index: KindIndex, query: ObjectRead) -> object:
     namespace = query.namespace if query.kind.namespaced else ""
     if isinstance(query, CheckMissing):
         return (namespace, query.name) not in index.by_name
-    if isinstance(query, ReadObjects) and query.name:
+    if isinstance(query, ReadObject):
         view = index.by_name.get((namespace, query.name))
         return None if view is None else view.object
     views = index.select(namespace, query.labels)

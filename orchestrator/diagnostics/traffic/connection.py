@@ -8,7 +8,7 @@ from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import INGRESSES, PODS, SERVICES, Kind
 from orchestrator.diagnostics.containers import get_runtime_name, iter_containers
-from orchestrator.diagnostics.search import FORBIDDEN, Connect, RootCause, Search, get_object, list_views
+from orchestrator.diagnostics.search import FORBIDDEN, Connect, RootCause, Search, ask, get_object, list_views
 from orchestrator.diagnostics.service import list_container_ports, suggest_target_port
 from orchestrator.diagnostics.surprises import list_ingress_routes
 from orchestrator.diagnostics.text import (
@@ -57,7 +57,7 @@ def _check_service(service: Object) -> Search[ConnectionCheck]:
         return ConnectionCheck()
     title, targets, facts = object_title(PODS, pod), list_tcp_targets(service, pod)[:MAX_CONNECTIONS], []
     for port, number in targets:
-        error = yield Connect(pod["metadata"]["namespace"], pod["metadata"]["name"], number)
+        error = yield from ask(Connect(pod["metadata"]["namespace"], pod["metadata"]["name"], number))
         if error is None or error is FORBIDDEN:
             return ConnectionCheck(facts=(NOT_TRIED + ", because you may not use pods/portforward" * bool(error),))
         if error:

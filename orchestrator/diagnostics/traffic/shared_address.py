@@ -8,7 +8,7 @@ from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import PODS
 from orchestrator.client.view import View
-from orchestrator.diagnostics.search import ReadObjects, RootCause, Search, Subject, to_view
+from orchestrator.diagnostics.search import RootCause, Search, Subject, list_objects, to_view
 
 ADVICE = (
     "Delete one of these pods. If new pods share addresses too, give each machine its own range in its CNI "
@@ -26,7 +26,7 @@ _decode_address = msgspec.msgpack.Decoder(_Address).decode
 def explain_shared_address(pod: Object) -> Search[RootCause | None]:
     if not (address := _get_own_address(to_view(pod))):
         return None
-    pods = yield ReadObjects(PODS, fields=f"status.podIP={address}", optional=True, incidental=True)
+    pods = yield from list_objects(PODS, fields=f"status.podIP={address}", optional=True, incidental=True)
     return next((cause for _, cause in find_shared_addresses(map(to_view, pods))), None)
 
 
