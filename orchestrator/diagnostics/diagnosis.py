@@ -137,8 +137,7 @@ def explain_object(kind: Kind, name: str, namespace: str = "", *, is_named: bool
 
     ``is_named`` is false in a survey, which diagnoses the contents of a namespace one by one.
     """
-    diagnosis = _diagnose_object(kind, name, namespace, is_named)
-    return report_forbidden_reads(f"{kind.kind.lower()}/{name}", diagnosis, is_named=is_named)
+    return report_forbidden_reads(f"{kind.kind.lower()}/{name}", _diagnose_object(kind, name, namespace, is_named))
 
 
 def _diagnose_object(kind: Kind, name: str, namespace: str, is_named: bool) -> Search[RootCause | None]:

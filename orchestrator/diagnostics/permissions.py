@@ -30,21 +30,17 @@ def describe_forbidden_kinds(kinds: Iterable[Kind]) -> str:
     return resources and f"{resources}, which you may not read"
 
 
-def report_forbidden_reads(title: str, search: Search[RootCause | None], *, is_named: bool) -> Search[RootCause | None]:
-    """Run the diagnosis of the object ``title``, and add the forbidden reads to its result.
-
-    A known cause mentions them only if the object ``is_named``. A survey lists them once for all its causes.
-    """
+def report_forbidden_reads(title: str, search: Search[RootCause | None]) -> Search[RootCause | None]:
+    """Run the diagnosis of the object ``title``, and add the forbidden reads to its result."""
     cause, forbidden = yield from record_forbidden_reads(search)
     for query in forbidden:
         if isinstance(query, ReadObjects) and not query.optional:
             sentence = f"{title} cannot be diagnosed: you may not {_describe_read(query)}"
             return RootCause(sentence, ADVICE, is_known=False, state=State.UNCHECKED)
+    if cause is not None and cause.state is State.UNCHECKED:
+        return cause
     if cause is not None and cause.is_known:
-        if not (forbidden and is_named) or cause.state is State.UNCHECKED:
-            return cause
-        gaps = describe_forbidden_kinds(query.kind for query in forbidden)
-        return replace(cause, sentence=f"{cause.sentence}; not checked: {gaps}")
+        return replace(cause, unchecked=describe_forbidden_kinds(query.kind for query in forbidden))
     reads = [_describe_read(query) for query in forbidden if cause or not _is_incidental(query)]
     if not reads:
         return cause

@@ -174,6 +174,8 @@ class RootCause(msgspec.Struct, frozen=True):
     state: State = State.FAILING
     culprit: str = ""
     """The title of the object at fault if that is not the end of ``path``, such as a Secret that is missing."""
+    unchecked: str = ""
+    """The kinds that the user may not read, which might have given another cause or a more exact one."""
 
     def explain(self, title: str, prefix: str = "") -> RootCause:
         """This cause as the explanation of the object ``title``, whose symptom is ``prefix``."""

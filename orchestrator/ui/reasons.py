@@ -82,6 +82,7 @@ def answer_why(subject: Subject, *, with_facts: bool, may_connect: bool, host: s
     if checks is not None:
         response["connected"] = True
     if cause is not None:
+        response |= {"unchecked": cause.unchecked} if cause.unchecked else {}
         return response | {
             "sentence": cause.sentence,
             "next": cause.next,

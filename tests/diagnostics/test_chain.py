@@ -126,6 +126,7 @@ async def test_a_user_learns_nothing_of_what_they_may_not_read(cluster: Cluster)
     assert {step["object"] for step in response["steps"]} == {web.title}
     assert response["placement"]["sentence"] == "cannot be told: you may not list all nodes"
     assert cause["sentence"].endswith(": denied"), "neither its node nor its Secret is said to be missing"
+    assert cause["unchecked"] == "nodes, replicasets, secrets, which you may not read"
     assert waiting["sentence"] == "pod/large fits no node: 1 Insufficient cpu"
 
 

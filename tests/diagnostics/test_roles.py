@@ -83,7 +83,7 @@ async def test_an_answer_is_that_of_an_administrator_or_says_what_was_not_checke
                 lambda subject=subject: answer_why(subject, with_facts=True, may_connect=True, host="")
             ):
                 await build_chain_response(cluster._runtime.api, user, subject, None)
-                if part["sentence"] != whole["sentence"] and "may not" not in part["sentence"] + part.get("facts", ""):
+                if part["sentence"] != whole["sentence"] and "may not" not in str(part):
                     silent.append((situation.name, user.user, whole["sentence"], part["sentence"]))
             for build_search in (
                 lambda namespace=namespace: survey_cluster(namespace, find_broken_links),

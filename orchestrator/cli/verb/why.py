@@ -86,6 +86,8 @@ def run(options: argparse.Namespace) -> int:
                 print(root_cause.sentence, format_remedies(advice), sep="\n", flush=True)
             else:
                 print(replace(root_cause, next=advice).line, flush=True)
+            if root_cause.unchecked:
+                print(f"not checked: {root_cause.unchecked}")
         elif not options.json:
             print(facts or search(summarize_object(kind, name, namespace), read), flush=True)
             if address and not options.short:
@@ -97,6 +99,7 @@ def run(options: argparse.Namespace) -> int:
         if options.json:
             reason = root_cause or RootCause("")
             result = {"sentence": reason.sentence, "next": reason.next, "path": list(reason.path), **cause_chain}
+            result |= {"unchecked": reason.unchecked} if reason.unchecked else {}
             print(
                 json.dumps(
                     result | {"degradations": [entry._asdict() for entry in degradations]} if degradations else result
