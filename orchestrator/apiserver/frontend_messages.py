@@ -112,6 +112,8 @@ class Timeline(msgspec.Struct, frozen=True, array_like=True):
     """Whether the caller may not list every resource. It does not reveal whether hidden changes exist."""
     gaps: list[HistoryGap] = []
     """The gaps of the history among the revisions that this page covers."""
+    has_expired: bool = False
+    """Whether the page ends because older changes are no longer recorded."""
 
 
 class ReadTimeline(Ask[Timeline], wire_name="orchestrator.apiserver.door_messages.ReadTimeline"):

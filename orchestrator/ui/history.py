@@ -68,7 +68,7 @@ async def serve_timeline(exchange: Exchange) -> web.Response:
     for collection in dict.fromkeys(msgspec.structs.replace(change.target, name="") for change in timeline.changes):
         audit_additional_read(exchange.server.api, collection)
     page = {"changes": [_encode_change(change) for change in timeline.changes], "next": timeline.next}
-    page |= _encode_gaps(timeline.gaps)
+    page |= _encode_gaps(timeline.gaps) | ({"expired": True} if timeline.has_expired else {})
     return json_response(page | {"restricted": True} if timeline.is_restricted else page)
 
 

@@ -69,6 +69,7 @@ def _split_text(inputs: Inputs) -> Object:
         obj = manifest.object
         metadata = {key: value for key, value in obj["metadata"].items() if key != "resourceVersion"}
         entry = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "namespace": metadata.get("namespace") or ""}
+        entry["name"] = metadata.get("name") or metadata.get("generateName") or ""
         entries.append(entry | {"line": position.line, "json": _encode(obj | {"metadata": metadata})})
     return {"manifests": entries}
 

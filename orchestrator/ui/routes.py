@@ -27,6 +27,8 @@ LINKS_PATH = "/podium/v1/links"
 """POST: a link that logs the caller in to the page."""
 SESSION_PATH = f"{ROOT}/session"
 """POST ``{"code": ...}``: exchange the code of a link for a token."""
+CLOCK_PATH = f"{ROOT}/clock"
+"""GET: the cluster's time, which may be virtual. The page also learns from it that the server still answers."""
 LOGOUT_PATH = "/podium/v1/logout"
 """POST with the token of a session: end that session."""
 WHY_PATH, CHAIN_PATH = "/podium/v1/why", "/podium/v1/chain"
@@ -54,6 +56,7 @@ def list_ui_routes(replay: ReplayScheduling | None = None, *, cluster_name: str 
     conversions = TurnQueue(1, MAX_WAITING_CONVERSIONS)
     return [
         Route(("POST",), SESSION_PATH, partial(_open_session, cluster_name), Access.PUBLIC),
+        Route(("GET",), CLOCK_PATH, _serve_clock, Access.PUBLIC),
         Route(READ_METHODS, ROOT + "/{path...}", serve_page, Access.PUBLIC),
         Route(("POST",), LINKS_PATH, serve_login_link, Access.AUTHENTICATED),
         Route(("POST",), LOGOUT_PATH, _close_session, Access.AUTHENTICATED),
@@ -83,6 +86,10 @@ async def serve_page(exchange: Exchange) -> web.Response:
     if "gzip" in request.headers.get("Accept-Encoding", ""):
         return web.Response(body=static_file.gzipped, headers=headers | {"Content-Encoding": "gzip"})
     return web.Response(body=static_file.body, headers=headers)
+
+
+async def _serve_clock(exchange: Exchange) -> web.Response:
+    return json_response({"seconds": exchange.server.actor.context.clock.time()})
 
 
 async def _open_session(cluster_name: str, exchange: Exchange) -> web.Response:

@@ -75,7 +75,7 @@ async def read_timeline(
                 by, _ = get_writer_and_cause(change)
                 verb = await _find_change_verb(storage, recorder, change)
                 changes.append(PastChange(change.revision, change.at / 1000, by, verb, resource.kind, target))
-    return Timeline(changes, is_restricted=is_restricted, gaps=gaps)
+    return Timeline(changes, is_restricted=is_restricted, gaps=gaps, has_expired=last > max(request.after, 1))
 
 
 def _matches_timeline_request(change: CommittedChange, request: ReadTimeline) -> bool:

@@ -33,6 +33,7 @@ class Rule(NamedTuple):
 
 RULES = {
     "/ui/session": Rule(CALLERS, method="POST"),
+    "/ui/clock": Rule(CALLERS),
     "/ui/{path...}": Rule(CALLERS),
     "/podium/v1/cluster": Rule(CALLERS),
     "/podium/v1/links": Rule(CALLERS[4:], method="POST"),
