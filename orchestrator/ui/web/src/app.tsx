@@ -2,12 +2,14 @@
 
 import { useEffect } from "preact/hooks";
 import { forgetAccess, useCanCreate } from "./api/access";
+import { lastContact } from "./api/clock";
 import { closeFeeds, useConnectionLost, useFeed } from "./api/feed";
-import { type Session, logout, session, sessionProblem } from "./api/http";
+import { type Session, isUnreachable, logout, session, sessionProblem } from "./api/http";
 import { CLAIMS, CONFIGMAPS, INGRESSES, type Kind, NAMESPACES, PODS, SECRETS, SERVICES, forgetKinds, pathOf } from "./api/kinds";
 import { useStore } from "./api/store";
 import { listRunningDrains, useDrains } from "./model/drain";
-import { Action, Link, Problem } from "./parts/common";
+import { Action } from "./parts/button";
+import { Link, Problem } from "./parts/common";
 import { Drafts } from "./parts/drafts";
 import { Drains } from "./parts/drain";
 import { go, screen, usePlace, withQuery } from "./router";
@@ -133,9 +135,10 @@ function Frame({ session: { user, cluster } }: { session: Session }) {
 }
 
 function Lost() {
+  const isSilent = useStore(isUnreachable);
   return useConnectionLost() ? (
-    <p class="lost" role="alert">
-      The server does not answer. What you see may be old; the page tries again by itself.
+    <p class="lost stale" role="alert">
+      The server does not answer. What you see is stale{isSilent && `: the last contact was at ${lastContact.toLocaleTimeString()}`}. The page tries again by itself.
     </p>
   ) : null;
 }

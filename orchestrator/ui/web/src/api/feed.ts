@@ -3,6 +3,7 @@
 import { useEffect, useLayoutEffect, useReducer } from "preact/hooks";
 import { buildNameQuery } from "../model/selectors";
 import { ApiError, isUnreachable, onRecovery, request } from "./http";
+import { parseJson } from "./json";
 import { openSocket } from "./socket";
 import { useStore } from "./store";
 import type { ListOf, Obj } from "./types";
@@ -64,6 +65,11 @@ export class Feed {
   /** Whether there is nothing to show yet. */
   get waiting(): boolean {
     return this.state !== "refused" && !this.begun;
+  }
+
+  /** Whether `items` has the first page, and further pages are on their way. */
+  get isPartlyLoaded(): boolean {
+    return this.begun && !this.listed && this.state !== "refused";
   }
 
   /** Whether `items` has every object that the server has. */
@@ -141,7 +147,7 @@ export class Feed {
     let expired = false;
     socket.onopen = () => (this.retry = FIRST_RETRY_MS);
     socket.onmessage = ({ data }: MessageEvent<string>) => {
-      const event = JSON.parse(data) as WatchEvent;
+      const event = parseJson<WatchEvent>(data);
       if (event.type === "ERROR") expired = true;
       else this.apply(event);
     };

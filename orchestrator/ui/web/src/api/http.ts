@@ -1,5 +1,6 @@
 /** Requests to the API server, with the token of the session. */
 
+import { parseJson } from "./json";
 import { Store } from "./store";
 
 export interface Session {
@@ -63,6 +64,11 @@ export function isTransient(problem: unknown): boolean {
   return problem instanceof ApiError && (problem.code === 0 || problem.code === 429 || problem.code >= 500);
 }
 
+/** Whether the server may have performed a request although it has failed. */
+export function isResultUnknown(problem: unknown): boolean {
+  return problem instanceof ApiError && [0, 502, 504].includes(problem.code);
+}
+
 export interface Call {
   method?: string;
   body?: unknown;
@@ -72,6 +78,8 @@ export interface Call {
   signal?: AbortSignal;
   /** Whether sending it twice does no harm, as it is for every GET. */
   repeatable?: boolean;
+  /** The time limit for all attempts together, including the body of the response. */
+  limitMs?: number;
   /** A bearer token to send instead of the session's token. */
   token?: string;
   /** Receives the server's warnings. */
@@ -86,8 +94,8 @@ export const TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io";
 /** Browsers abort requests when an address of the machine changes, and pods that start on it change it. */
 const ATTEMPTS = 6;
 const RETRY_MS = 200;
-/** How often the page asks whether an unreachable server is back. */
-const PROBE_MS = 1000;
+/** A little more than the minute for which a Kubernetes API server works on a request. */
+const LIMIT_MS = 65_000;
 
 async function fetched(path: string, init: RequestInit, repeatable: boolean): Promise<Response> {
   for (let attempt = 1; ; attempt += 1) {
@@ -106,26 +114,13 @@ function reportOutage(): ApiError {
   return new ApiError(0, "The server does not answer.");
 }
 
-/** Resolves if the server answers. */
-export function probeServer(): Promise<unknown> {
-  return request("/version", { repeatable: false });
-}
-
-/** Each probe waits for the one before, so that they cannot pile up while the server is slow. */
-async function keepProbing(): Promise<void> {
-  if (isUnreachable.value && !document.hidden) await probeServer().catch(() => {});
-  setTimeout(() => void keepProbing(), PROBE_MS);
-}
-
-void keepProbing();
-
 /** The texts of a Warning header. Browsers give each byte of a header as one character. */
 function parseWarnings(header: string): string[] {
   const text = new TextDecoder().decode(Uint8Array.from(header, (character) => character.charCodeAt(0)));
   return [...text.matchAll(/299 \S+ "((?:[^"\\]|\\.)*)"/g)].map((match) => match[1]!.replace(/\\(.)/g, "$1"));
 }
 
-async function send(path: string, call: Call): Promise<Response> {
+async function send(path: string, call: Call, signal: AbortSignal): Promise<Response> {
   const headers: Record<string, string> = { Accept: call.accept ?? "application/json" };
   const token = call.token ?? session.value?.token;
   if (token) headers["Authorization"] = `Bearer ${token}`;
@@ -137,7 +132,7 @@ async function send(path: string, call: Call): Promise<Response> {
   }
   let response: Response;
   try {
-    response = await fetched(path, { method, headers, body, signal: call.signal }, call.repeatable ?? method === "GET");
+    response = await fetched(path, { method, headers, body, signal }, call.repeatable ?? method === "GET");
   } catch (problem) {
     if (call.signal?.aborted) throw problem;
     throw reportOutage();
@@ -160,11 +155,12 @@ async function send(path: string, call: Call): Promise<Response> {
 }
 
 export async function request<T>(path: string, call: Call = {}): Promise<T> {
-  return JSON.parse(await requestText(path, call)) as T;
+  return parseJson<T>(await requestText(path, call));
 }
 
 export async function requestText(path: string, call: Call = {}): Promise<string> {
-  return (await send(path, call)).text().catch((problem: unknown) => {
+  const signals = [AbortSignal.timeout(call.limitMs ?? LIMIT_MS), call.signal ?? []].flat();
+  return (await send(path, call, AbortSignal.any(signals))).text().catch((problem: unknown) => {
     throw call.signal?.aborted ? problem : reportOutage();
   });
 }
@@ -178,6 +174,8 @@ export async function login(code: string): Promise<void> {
 
 /** Log in with a bearer token, such as that of a ServiceAccount. The page keeps only the session, not the token. */
 export async function loginWithToken(token: string): Promise<void> {
+  const [stray] = token.match(/[^!-~]|["'`]/u) ?? [];
+  if (stray) throw new Error(`The token contains ${/\s|\p{C}/u.test(stray) ? "a space or an invisible character" : `the character ${stray}`}. Paste only the token, without quotes.`);
   const link = await request<{ path: string }>("/podium/v1/links", { method: "POST", token, repeatable: true });
   await login(link.path.slice(link.path.indexOf("=") + 1));
 }

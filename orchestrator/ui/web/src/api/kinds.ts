@@ -11,6 +11,8 @@ export interface Kind {
   namespaced: boolean;
   verbs: string[];
   subresources: string[];
+  /** The short names and the categories, such as `deploy` and `all`. */
+  aliases: string[];
 }
 
 interface Discovery {
@@ -23,6 +25,8 @@ interface Discovery {
         responseKind?: { kind: string };
         scope: string;
         verbs: string[];
+        shortNames?: string[];
+        categories?: string[];
         subresources?: { subresource: string }[];
       }[];
     }[];
@@ -52,6 +56,7 @@ async function discover(): Promise<Kind[]> {
           namespaced: one.scope === "Namespaced",
           verbs: one.verbs,
           subresources: (one.subresources ?? []).map((below) => below.subresource),
+          aliases: [...(one.shortNames ?? []), ...(one.categories ?? [])],
         });
       }
     }
@@ -95,7 +100,7 @@ export function getBuiltInName(kind: Kind): string {
 }
 
 export function kindOf(group: string, version: string, resource: string, kind: string, namespaced = true): Kind {
-  return { group, version, resource, kind, namespaced, verbs: [], subresources: [] };
+  return { group, version, resource, kind, namespaced, verbs: [], subresources: [], aliases: [] };
 }
 
 export const DEPLOYMENTS = kindOf("apps", "v1", "deployments", "Deployment");

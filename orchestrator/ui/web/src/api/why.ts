@@ -13,6 +13,8 @@ export interface Why {
   next: string;
   /** The objects that led to the cause, beginning with the one that was asked about. */
   path: string[];
+  /** What the user may not read, and might have given another cause. */
+  unchecked?: string;
   /** What decides the behaviour of an object without a problem. */
   facts?: string;
   /** Whether the user has to act. It is absent if there is no cause. */

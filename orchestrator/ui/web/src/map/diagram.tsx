@@ -20,7 +20,7 @@ interface Placement {
 
 const getLinkKey = ({ source, target }: MapLink) => `${source} ${target}`;
 const clamp = (value: number, lowest: number, highest: number) => Math.min(Math.max(value, lowest), highest);
-const findCard = (box: HTMLElement, id: string) => box.querySelector<HTMLElement>(`[data-node="${CSS.escape(id)}"]`)!;
+export const findCard = (box: HTMLElement, id: string) => box.querySelector<HTMLElement>(`[data-node="${CSS.escape(id)}"]`)!;
 
 function arrange({ nodes, links }: Graph, box: HTMLElement, gap: number) {
   const graph = new graphlib.Graph().setGraph({ rankdir: "LR", nodesep: 20, ranksep: gap });

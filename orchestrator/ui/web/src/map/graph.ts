@@ -2,6 +2,7 @@
 
 import { graphlib } from "@dagrejs/dagre";
 import type { Why } from "../api/why";
+import { containsWords } from "../model/text";
 
 export type Answer = Pick<Why, "sentence" | "next" | "state">;
 
@@ -84,6 +85,18 @@ export function splitApplications({ nodes, links }: Graph): Application[] {
   });
   applications.push(...troubled.map((main) => ({ nodes: [main], links: [], main, hasProblem: true })));
   return applications.sort((a, b) => Number(b.hasProblem) - Number(a.hasProblem) || a.main.name.localeCompare(b.main.name, "en", { numeric: true }));
+}
+
+/** The applications that contain all words, each with only the objects that contain a word and their neighbours. */
+export function searchApplications(applications: Application[], words: string[]): Application[] {
+  if (!words.length) return applications;
+  const narrow = (application: Application): Application => {
+    const isFound = (id: string) => words.some((word) => containsWords(id, [word]));
+    const links = application.links.filter(({ source, target }) => isFound(source) || isFound(target));
+    const linked = new Set(links.flatMap(({ source, target }) => [source, target]));
+    return { ...application, links, nodes: application.nodes.filter(({ id }) => isFound(id) || linked.has(id)) };
+  };
+  return applications.filter(({ nodes }) => containsWords(nodes.map(({ id }) => id).join(" "), words)).map(narrow);
 }
 
 /** Whether a node fails although its links and their targets are sound. The map prints only such answers, not their effects. */

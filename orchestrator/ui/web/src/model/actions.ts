@@ -1,6 +1,7 @@
 /** What the buttons do: the requests that kubectl sends for the same command. */
 
 import { ApiError, JSON_PATCH, MERGE, STRATEGIC, request } from "../api/http";
+import { isSameJson } from "../api/json";
 import { CRONJOBS, JOBS, type Kind, NODES, REPLICASETS, REVISIONS, pathOf } from "../api/kinds";
 import type { Obj } from "../api/types";
 
@@ -97,7 +98,12 @@ function readTemplate(revision: Obj): Obj["spec"] {
 }
 
 /** Fails if the template is no longer the one that the user saw. */
-function rollBack(kind: Kind, item: Obj, revision: Obj): Promise<Obj> {
+async function rollBack(kind: Kind, seen: Obj, revision: Obj): Promise<Obj> {
+  const path = pathOf(kind, seen.metadata.namespace, seen.metadata.name);
+  const item = await request<Obj>(path);
+  if (item.metadata.uid !== seen.metadata.uid || !isSameJson(item.spec.template, seen.spec.template) || item.spec.paused) {
+    throw new Error(`Somebody has changed ${item.metadata.name} meanwhile, so it was not rolled back. Check its revisions again.`);
+  }
   const pick = ({ metadata }: Obj, isKept: boolean) => Object.entries(metadata.annotations ?? {}).filter(([key]) => KEPT_ANNOTATIONS.includes(key) === isKept);
   const annotations = Object.fromEntries([...pick(item, true), ...pick(revision, false)]);
   const body = [
@@ -105,7 +111,7 @@ function rollBack(kind: Kind, item: Obj, revision: Obj): Promise<Obj> {
     { op: "replace", path: "/spec/template", value: readTemplate(revision) },
     ...(kind.kind === "Deployment" ? [{ op: "add", path: "/metadata/annotations", value: annotations }] : []),
   ];
-  return request<Obj>(`${pathOf(kind, item.metadata.namespace, item.metadata.name)}?${MANAGER}`, { method: "PATCH", body, type: JSON_PATCH });
+  return request<Obj>(`${path}?${MANAGER}`, { method: "PATCH", body, type: JSON_PATCH });
 }
 
 /** The revisions of a workload, newest first, from the objects that it controls. */

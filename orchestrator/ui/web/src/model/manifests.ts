@@ -1,20 +1,21 @@
 /**
  * Reads and writes objects as text. The server converts between text and JSON, by the rules of `podium apply`.
- * The JSON stays a string on its way to and from the API, because JavaScript rounds large integers.
+ * The JSON stays a string on its way to and from the API, so that every number keeps its form.
  */
 
-import { request, requestText } from "../api/http";
-import { type Kind, forgetKinds, loadKinds, pathOf } from "../api/kinds";
-import type { Fields, Obj } from "../api/types";
+import { ApiError, request, requestText } from "../api/http";
+import { parseJson } from "../api/json";
+import type { Obj } from "../api/types";
+import { hasSameContent } from "./versions";
 
-const ESTABLISH_ATTEMPTS = 25;
-const ESTABLISH_POLL_MS = 200;
-const WRITE_OPTIONS = "fieldManager=podium-ui&fieldValidation=Strict";
+const REPLACE_ATTEMPTS = 5;
+export const WRITE_OPTIONS = "fieldManager=podium-ui&fieldValidation=Strict";
 
 export interface Manifest {
   apiVersion: string;
   kind: string;
   namespace: string;
+  name: string;
   json: string;
   line: number;
 }
@@ -47,45 +48,39 @@ export async function readSnapshot(path: string): Promise<Snapshot> {
   return formatObject(await requestText(path));
 }
 
-/** Replace the object by `text`, unless it has changed since `base`. */
-export async function replaceObject(path: string, base: Snapshot, text: string, dryRun: boolean): Promise<{ result: Snapshot; warnings: string[] }> {
+/** Whether `item` is newer than `base` by more than the bookkeeping of controllers. */
+export function hasChangedSince(base: Snapshot, item: Obj): boolean {
+  return Number(item.metadata.resourceVersion) > Number(base.resourceVersion) && !hasSameContent(parseJson(base.json), item);
+}
+
+export interface Replacement {
+  before: Snapshot;
+  after: Snapshot;
+  warnings: string[];
+}
+
+/** Replace the object by `text`, unless it has changed since `base`. Newer bookkeeping is kept. */
+export async function replaceObject(path: string, base: Snapshot, text: string, dryRun: boolean, attempts = REPLACE_ATTEMPTS): Promise<Replacement> {
   const { json } = await convert<{ json: string }>("edit", { text, original: base.json });
   const warnings: string[] = [];
   const call = { method: "PUT", body: json, repeatable: dryRun, warnings };
-  return { result: await formatObject(await requestText(`${path}?${WRITE_OPTIONS}${dryRun ? "&dryRun=All" : ""}`, call)), warnings };
+  try {
+    return { before: base, after: await formatObject(await requestText(`${path}?${WRITE_OPTIONS}${dryRun ? "&dryRun=All" : ""}`, call)), warnings };
+  } catch (problem) {
+    if (!isConflict(problem) || attempts === 1) throw problem;
+    const latest = await readSnapshot(path);
+    if (latest.resourceVersion === base.resourceVersion || hasChangedSince(base, parseJson(latest.json))) throw problem;
+    const merged = await mergeEdit(base, text, latest);
+    if (merged.conflicts.length) throw problem;
+    return replaceObject(path, latest, merged.text, dryRun, attempts - 1);
+  }
+}
+
+export function isConflict(problem: unknown): boolean {
+  return problem instanceof ApiError && problem.code === 409;
 }
 
 /** Carry the changes from `base` to `text` over to `latest`. At each conflict, the result has the value of `text`. */
 export function mergeEdit(base: Snapshot, text: string, latest: Snapshot): Promise<{ text: string; conflicts: string[] }> {
   return convert("merge", { text, original: base.json, latest: latest.json });
-}
-
-async function resolveKind({ apiVersion, kind }: Manifest): Promise<Kind> {
-  const [version = "", group = ""] = apiVersion.split("/").reverse();
-  const findServed = async () => (await loadKinds()).find((served) => served.kind === kind && served.group === group);
-  let served = await findServed();
-  if (!served) {
-    forgetKinds(); // The definition of the kind may be newer than the cached discovery.
-    served = await findServed();
-  }
-  if (!served) throw new Error(`The server has no kind ${kind} in ${apiVersion}.`);
-  return { ...served, version: encodeURIComponent(version) };
-}
-
-/** Wait a few seconds at most until the server serves a new custom kind, because the next manifest may have that kind. */
-async function waitUntilEstablished(definitionPath: string): Promise<void> {
-  for (let attempt = 0; attempt < ESTABLISH_ATTEMPTS; attempt += 1) {
-    const definition = await request<Obj>(definitionPath).catch(() => null);
-    if (definition?.status?.conditions?.some(({ type, status }: Fields) => type === "Established" && status === "True")) break;
-    await new Promise((resolve) => setTimeout(resolve, ESTABLISH_POLL_MS));
-  }
-  forgetKinds();
-}
-
-export async function createObject(manifest: Manifest, defaultNamespace: string): Promise<{ item: Obj; warnings: string[] }> {
-  const path = pathOf(await resolveKind(manifest), manifest.namespace || defaultNamespace);
-  const warnings: string[] = [];
-  const item = await request<Obj>(`${path}?${WRITE_OPTIONS}`, { method: "POST", body: manifest.json, warnings });
-  if (manifest.kind === "CustomResourceDefinition") await waitUntilEstablished(`${path}/${encodeURIComponent(item.metadata.name)}`);
-  return { item, warnings };
 }

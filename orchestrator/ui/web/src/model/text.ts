@@ -56,8 +56,9 @@ export function formatCell(column: string, cell: unknown): string {
   return /\d[A-Za-z]+$/.test(cell) ? formatQuantity(column, cell) : cell;
 }
 
-export function formatDuration(seconds: number | undefined): string | undefined {
+export function formatDuration(seconds: number | bigint | undefined): string | undefined {
   if (seconds === undefined) return undefined;
+  if (typeof seconds === "bigint") return `${seconds} s`;
   const parts = { d: Math.floor(seconds / 86_400), h: Math.floor(seconds / 3600) % 24, min: Math.floor(seconds / 60) % 60, s: Math.floor(seconds) % 60 };
   const texts = Object.entries(parts).flatMap(([unit, amount]) => (amount > 0 ? `${amount} ${unit}` : []));
   return texts.slice(0, 2).join(" ") || "0 s";
@@ -71,6 +72,16 @@ export function formatPluralKind(kind: string, resource: string): string {
 
 export function formatTaint({ key, value, effect }: { key: string; value?: string; effect: string }): string {
   return `${key}${value ? `=${value}` : ""}:${effect}`;
+}
+
+/** The words of a search, in lower case. */
+export function splitWords(search: string | null): string[] {
+  return (search ?? "").toLowerCase().split(/\s+/).filter(Boolean);
+}
+
+export function containsWords(text: string, words: string[]): boolean {
+  const lowered = text.toLowerCase();
+  return words.every((word) => lowered.includes(word));
 }
 
 export function count(value: number): string {

@@ -1,31 +1,22 @@
 /** Small parts that every screen uses. */
 
 import type { ComponentChildren, ComponentType } from "preact";
-import { useEffect, useReducer, useRef, useState } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
+import { clusterTime, probeServer } from "../api/clock";
 import type { Feed } from "../api/feed";
-import { type ApiError, isUnreachable, probeServer } from "../api/http";
+import { type ApiError, isUnreachable } from "../api/http";
 import { useLoad } from "../api/poll";
 import { useStore } from "../api/store";
 import type { Health } from "../model/health";
 import { age, count } from "../model/text";
 import { go } from "../router";
 
-const ticking = new Set<() => void>();
-setInterval(() => {
-  if (!document.hidden) for (const tick of ticking) tick();
-}, 1000);
-
-/** The age of a moment, which grows as one looks. */
+/** The age of a moment by the cluster's clock, which grows as one looks. */
 export function Age({ since }: { since: string | undefined }) {
-  const [, redraw] = useReducer((count: number) => count + 1, 0);
-  useEffect(() => {
-    const tick = () => redraw(null);
-    ticking.add(tick);
-    return () => void ticking.delete(tick);
-  }, []);
+  const now = useStore(clusterTime);
   return (
     <time dateTime={since} title={since && new Date(since).toLocaleString()}>
-      {age(since, Date.now())}
+      {now !== undefined && age(since, now)}
     </time>
   );
 }
@@ -80,93 +71,14 @@ export function Refusal({ feeds }: { feeds: (Feed | null)[] }) {
     <>
       {forbiddenPaths.length > 0 && <p class="refusal">{describeForbidden(forbiddenPaths)}</p>}
       <Problem text={refused.find((feed) => !feed.forbidden)?.error ?? ""} />
-      {truncated && <p class="refusal">Only the first {count(truncated.items.length)} {truncated.path.split("/").at(-1)} are shown and searched.</p>}
+      {truncated && <p class="refusal">Only the first {count(truncated.items.length)} {truncated.path.split("/").at(-1)} are shown, searched and sorted.</p>}
+      {feeds.some((feed) => feed?.isPartlyLoaded) && <p class="refusal">The rest of the list is still loading.</p>}
     </>
   );
 }
 
 export function messageOf(problem: unknown): string {
   return problem instanceof Error ? problem.message : String(problem);
-}
-
-/** A button that shows that its work goes on, and the server's words if it fails. */
-export function Action({
-  run,
-  children,
-  confirm,
-  consequence,
-  kind = "",
-  disabled = false,
-  title,
-  isSubmit = false,
-  isRepeatable = false,
-}: {
-  run: () => Promise<unknown>;
-  children: ComponentChildren;
-  /** Asked before the work begins. */
-  confirm?: string;
-  /** Shown below the question. */
-  consequence?: string;
-  kind?: "" | "danger" | "primary";
-  disabled?: boolean;
-  title?: string;
-  /** Whether Enter in a field of the surrounding form runs the action. */
-  isSubmit?: boolean;
-  /** Whether a click counts while the work of an earlier click goes on. */
-  isRepeatable?: boolean;
-}) {
-  const [busy, setBusy] = useState(false);
-  const [asking, setAsking] = useState(false);
-  const [error, setError] = useState("");
-  const start = async () => {
-    setAsking(false);
-    setError("");
-    setBusy(true);
-    try {
-      await run();
-    } catch (problem) {
-      setError(messageOf(problem));
-    } finally {
-      setBusy(false);
-    }
-  };
-  return (
-    <>
-      <button
-        type={isSubmit ? "submit" : "button"}
-        class={kind}
-        disabled={(busy && !isRepeatable) || disabled}
-        aria-busy={busy}
-        title={title}
-        onClick={() => (confirm ? setAsking(true) : void start())}
-      >
-        {children}
-      </button>
-      {asking && (
-        <Dialog title={confirm ?? ""} onClose={() => setAsking(false)}>
-          {consequence && <p>{consequence}</p>}
-          <div class="row end">
-            <button type="button" onClick={() => setAsking(false)}>
-              Cancel
-            </button>
-            <button type="button" class={kind || "primary"} onClick={() => void start()}>
-              {children}
-            </button>
-          </div>
-        </Dialog>
-      )}
-      {error && (
-        <Dialog title="The action failed" onClose={() => setError("")}>
-          <Problem text={error} />
-          <div class="row end">
-            <button type="button" onClick={() => setError("")}>
-              Close
-            </button>
-          </div>
-        </Dialog>
-      )}
-    </>
-  );
 }
 
 export function Dialog({ title, children, onClose }: { title: string; children: ComponentChildren; onClose: () => void }) {

@@ -2,10 +2,12 @@
 
 import type { EditorView } from "codemirror";
 import { useRef, useState } from "preact/hooks";
-import type { Obj } from "../api/types";
+import { type Creation, createObjects } from "../model/creation";
 import { EXAMPLES } from "../model/examples";
-import { createObject, importText, splitManifests } from "../model/manifests";
-import { Action, Problem, messageOf } from "./common";
+import { importText, splitManifests } from "../model/manifests";
+import { plural } from "../model/text";
+import { Action, Button } from "./button";
+import { Problem, messageOf } from "./common";
 import { createFieldHelp } from "./completion";
 import { useDraft } from "./drafts";
 import { Text } from "./text";
@@ -30,7 +32,7 @@ async function readManifestFile(file: File): Promise<string> {
 /** A text that the page has put into the editor. While it is unedited, removing it loses nothing. */
 interface Insertion {
   text: string;
-  /** The name of an uploaded file. The next upload of this name replaces the text. */
+  /** The name of an uploaded file. */
   file?: string;
   /** Whether any upload or example replaces the text: it is an example, has an error, or has been created. */
   isReplaceable: boolean;
@@ -38,8 +40,8 @@ interface Insertion {
 
 interface Progress {
   insertions: Insertion[];
-  /** The manifests that were created before an error. The next attempt skips them. */
-  completed: Set<string>;
+  /** The results of the last attempt, if it was incomplete. */
+  earlier: Creation[];
 }
 
 const endLine = (text: string) => text.replace(/\r\n?/g, "\n").replace(/(?<!\n)$/, "\n");
@@ -54,20 +56,46 @@ function removeInsertion(text: string, insertion: Insertion): string {
   return start < 0 ? text : (text.slice(0, start) + `${endLine(text)}${SEPARATOR}`.slice(start + insertion.text.length + SEPARATOR.length)).slice(0, -SEPARATOR.length);
 }
 
+function containsLine(text: string, insertion: Insertion, line: number): boolean {
+  const [start, offset] = [findInsertion(text, insertion), text.split("\n", line - 1).reduce((sum, { length }) => sum + length + 1, 0)];
+  return start >= 0 && start <= offset && offset < start + insertion.text.length;
+}
+
+function Result({ manifest: { apiVersion, kind, name, line }, namespace, state, item, warnings, error }: Creation) {
+  const place = namespace && ` in ${namespace}`;
+  const subject = `${kind} ${name}${place} (line ${line})`;
+  return (
+    <div>
+      {item ? (
+        <p>
+          <span class="settled">Created</span> {renderReference({ apiVersion, kind, name: item.metadata.name }, namespace)}
+          {place}
+        </p>
+      ) : (
+        <Problem text={state === "unknown" ? `${subject}: the result is unknown. ${error}` : `${subject} was not created: ${error}`} />
+      )}
+      {renderWarnings(warnings)}
+    </div>
+  );
+}
+
 export default function Creator({ namespace }: { namespace: string }) {
   const currentNamespace = useRef(namespace);
   currentNamespace.current = namespace;
-  const [created, setCreated] = useState<{ item: Obj; warnings: string[] }[]>([]);
+  const [results, setResults] = useState<Creation[]>([]);
+  const [total, setTotal] = useState(0);
+  /** The earlier uploads that have the name of a later one. They may be its old version, or come from another folder. */
+  const [namesakes, setNamesakes] = useState<Insertion[]>([]);
   const [error, setError] = useState("");
   const view = useRef<EditorView | null>(null);
   const { restored, keep } = useDraft<Progress>("new objects");
-  const progress = useRef<Progress>(restored?.context ?? { insertions: [{ text: endLine(FIRST_EXAMPLE), isReplaceable: true }], completed: new Set() }).current;
+  const progress = useRef<Progress>(restored?.context ?? { insertions: [{ text: endLine(FIRST_EXAMPLE), isReplaceable: true }], earlier: [] }).current;
   const getText = () => view.current!.state.doc.toString();
   const keepDraft = (text: string) => keep(progress.insertions.filter((one) => one.isReplaceable).reduce(removeInsertion, text).trim() ? text : null, progress);
 
   /** Typed text stays, and the new manifest follows it. */
   const insert = (insertion: Insertion, spared: Insertion[] = []) => {
-    const replaced = progress.insertions.filter((old) => !spared.includes(old) && (old.isReplaceable || (old.file && old.file === insertion.file)));
+    const replaced = progress.insertions.filter((old) => !spared.includes(old) && (old.isReplaceable || old.text === insertion.text));
     const rest = replaced.reduce(removeInsertion, getText());
     const start = rest.trim() ? endLine(rest) + SEPARATOR : "";
     progress.insertions = [...progress.insertions.filter((old) => !replaced.includes(old)), insertion];
@@ -85,27 +113,30 @@ export default function Creator({ namespace }: { namespace: string }) {
     };
     for (const file of files) await importFile(file).catch((problem: unknown) => problems.push(messageOf(problem)));
     setError(problems.join("\n"));
+    setNamesakes(progress.insertions.filter((old) => !inserted.includes(old) && inserted.some(({ file }) => file === old.file) && findInsertion(getText(), old) >= 0));
+  };
+
+  const removeNamesake = (old: Insertion) => {
+    progress.insertions = progress.insertions.filter((other) => other !== old);
+    setNamesakes(namesakes.filter((other) => other !== old));
+    view.current!.dispatch({ changes: { from: 0, to: view.current!.state.doc.length, insert: removeInsertion(getText(), old) } });
   };
 
   const createAll = async () => {
     setError("");
-    if (!progress.completed.size) setCreated([]);
-    const [text, skipped] = [getText(), new Set(progress.completed)];
-    for (const manifest of await splitManifests(text)) {
-      const key = `${manifest.namespace || namespace}/${manifest.json}`;
-      if (skipped.has(key)) continue;
-      const result = await createObject(manifest, namespace).catch((problem: unknown) => {
-        const offset = text.split("\n", manifest.line - 1).reduce((sum, line) => sum + line.length + 1, 0);
-        for (const insertion of progress.insertions) {
-          const start = findInsertion(text, insertion);
-          insertion.isReplaceable ||= start >= 0 && start <= offset && offset < start + insertion.text.length;
-        }
-        throw new Error(`The ${manifest.kind} at line ${manifest.line} was not created: ${messageOf(problem)}`);
-      });
-      progress.completed.add(key);
-      setCreated((earlier) => [...earlier, result]);
+    setResults([]);
+    setNamesakes([]);
+    const [text, attempt] = [getText(), [] as Creation[]];
+    const manifests = await splitManifests(text);
+    setTotal(manifests.length);
+    for await (const result of createObjects(manifests, namespace, progress.earlier)) {
+      attempt.push(result);
+      setResults([...attempt]);
+      const culprit = result.state === "refused" && progress.insertions.find((insertion) => containsLine(text, insertion, result.manifest.line));
+      if (culprit) culprit.isReplaceable = true;
     }
-    progress.completed.clear();
+    progress.earlier = attempt.every(({ item }) => item) ? [] : attempt;
+    if (progress.earlier.length) return;
     progress.insertions = [{ text: endLine(text), isReplaceable: true }, ...progress.insertions.filter((one) => findInsertion(text, one) < 0)];
     keepDraft(getText());
   };
@@ -128,14 +159,18 @@ export default function Creator({ namespace }: { namespace: string }) {
           <input type="file" multiple accept=".yaml,.yml,.json" onChange={(event) => void upload(event.currentTarget)} />
         </label>
       </div>
+      {namesakes.map((old) => (
+        <p class="row refusal">
+          The text also has the {old.file} that you uploaded before.
+          <Button onClick={() => removeNamesake(old)}>Remove the earlier {old.file}</Button>
+        </p>
+      ))}
       <div role="status">
-        {created.map(({ item: { apiVersion = "", kind = "", metadata }, warnings }) => (
-          <div key={metadata.uid}>
-            <p>
-              <span class="settled">Created</span> {renderReference({ apiVersion, kind, name: metadata.name }, metadata.namespace)}
-            </p>
-            {renderWarnings(warnings)}
-          </div>
+        {total > 1 && results.length > 0 && (
+          <p>{results.length < total ? `Creating ${plural(total, "object")}…` : `${results.filter(({ item }) => item).length} of ${plural(total, "object")} created`}</p>
+        )}
+        {results.map((result) => (
+          <Result {...result} />
         ))}
       </div>
       <Problem text={error} />

@@ -3,7 +3,8 @@
 import { useLayoutEffect, useMemo } from "preact/hooks";
 import { session } from "../api/http";
 import { Store, useStore } from "../api/store";
-import { Action, Link } from "./common";
+import { Action } from "./button";
+import { Link } from "./common";
 
 interface Draft {
   title: string;
@@ -24,10 +25,10 @@ function unlist(key: string): void {
   closedKeys.set(closedKeys.value.filter((other) => other !== key));
 }
 
-/** The draft that the user left in the editor `title`, and a function that replaces it. A text of null removes it. */
-export function useDraft<Context>(title: string) {
+/** The draft that the user left in the editor `id`, and a function that replaces it. A text of null removes it. */
+export function useDraft<Context>(title: string, id = title) {
   const user = session.value?.user;
-  const key = JSON.stringify([user, title]);
+  const key = JSON.stringify([user, id]);
   useLayoutEffect(() => {
     unlist(key);
     return () => void (drafts.has(key) && closedKeys.set([...closedKeys.value, key]));

@@ -10,7 +10,8 @@ import { dismissDrain, listEvictable, listRunningDrains, namePod, startDrain, un
 import { describeEvictionLoss } from "../model/pods";
 import { plural } from "../model/text";
 import { objectAddress } from "../router";
-import { Action, Dialog, Link, Loading } from "./common";
+import { Action, Button } from "./button";
+import { Dialog, Link, Loading } from "./common";
 
 export function NodeActions({ item }: { item: Obj }) {
   const node = item.metadata.name;
@@ -21,11 +22,7 @@ export function NodeActions({ item }: { item: Obj }) {
   return (
     <>
       {item.spec?.unschedulable ? <Action run={() => uncordon(node)}>Uncordon</Action> : <Action run={() => cordon(node, true)}>Cordon</Action>}
-      {mayEvict && !isDraining && (
-        <button type="button" onClick={() => setAsking(true)}>
-          Drain
-        </button>
-      )}
+      {mayEvict && !isDraining && <Button onClick={() => setAsking(true)}>Drain</Button>}
       {isAsking && <DrainQuestion node={node} onClose={() => setAsking(false)} />}
     </>
   );
@@ -51,12 +48,10 @@ function DrainQuestion({ node, onClose }: { node: string; onClose: () => void })
         </ul>
       )}
       <div class="row end">
-        <button type="button" onClick={onClose}>
-          Cancel
-        </button>
-        <button type="button" class={endangered.length ? "danger" : "primary"} disabled={!pods} onClick={start}>
+        <Button onClick={onClose}>Cancel</Button>
+        <Button kind={endangered.length ? "danger" : "primary"} disabled={!pods} onClick={start}>
           {endangered.length ? "Drain and lose these" : "Drain"}
-        </button>
+        </Button>
       </div>
     </Dialog>
   );
@@ -70,9 +65,7 @@ export function Drains() {
         <p key={node} class="lost row">
           <Link to={objectAddress(NODES, "", node)}>Drain of {node}</Link>
           <span role="status">{progress}</span>
-          <button type="button" onClick={() => (work ? work.abort("The drain was stopped; the node stays cordoned.") : dismissDrain(node))}>
-            {work ? "Stop" : "Dismiss"}
-          </button>
+          <Button onClick={() => (work ? work.abort("The drain was stopped; the node stays cordoned.") : dismissDrain(node))}>{work ? "Stop" : "Dismiss"}</Button>
         </p>
       ))}
     </>

@@ -2,10 +2,12 @@
 
 import { EditorState } from "@codemirror/state";
 import { useRef, useState } from "preact/hooks";
-import { ApiError } from "../api/http";
+import { isResultUnknown } from "../api/http";
 import { useLoad } from "../api/poll";
-import { type Snapshot, mergeEdit, readSnapshot, replaceObject } from "../model/manifests";
-import { Action, Dialog, Loading, Problem, messageOf } from "./common";
+import type { Obj } from "../api/types";
+import { type Replacement, type Snapshot, hasChangedSince, isConflict, mergeEdit, readSnapshot, replaceObject } from "../model/manifests";
+import { Action, Button } from "./button";
+import { Dialog, Loading, Problem, messageOf } from "./common";
 import { createFieldHelp } from "./completion";
 import { useDraft } from "./drafts";
 import { Difference, Text } from "./text";
@@ -13,8 +15,10 @@ import { renderWarnings } from "./values";
 
 interface Properties {
   path: string;
+  /** Names the object in the list of unsaved texts. */
+  title: string;
   /** The latest version that the page knows. It can be older than the version in the editor. */
-  resourceVersion: string;
+  item: Obj;
   editable: boolean;
 }
 
@@ -33,7 +37,7 @@ interface Conflict {
 }
 
 export default function Editor(properties: Properties) {
-  const { restored, keep } = useDraft<Snapshot>(properties.path.replace(/^\/api(s\/[^/]+)?\/[^/]+\/(namespaces\/(?=.+\/))?/, ""));
+  const { restored, keep } = useDraft<Snapshot>(properties.title, properties.path);
   const first = useRef(restored?.context);
   const { value, error } = useLoad(first.current ? "" : properties.path, () => readSnapshot(properties.path));
   first.current ??= value;
@@ -41,15 +45,16 @@ export default function Editor(properties: Properties) {
   return <LoadedEditor {...properties} first={first.current} firstText={restored?.text ?? first.current.text} keep={keep} />;
 }
 
-function LoadedEditor({ path, resourceVersion, editable, first, firstText, keep }: Properties & { first: Snapshot; firstText: string; keep: (text: string | null, base: Snapshot) => void }) {
+function LoadedEditor({ path, item, editable, first, firstText, keep }: Properties & { first: Snapshot; firstText: string; keep: (text: string | null, base: Snapshot) => void }) {
   /** `base` is the version that the user sees and that a save names. `loads` counts the texts that replaced the user's. */
   const [{ base, loads }, setShown] = useState({ base: first, loads: 0 });
   const text = useRef(firstText);
-  const [preview, setPreview] = useState<string | null>(null);
+  const [preview, setPreview] = useState<Replacement | null>(null);
   const [conflict, setConflict] = useState<Conflict | null>(null);
   const [outcome, setOutcome] = useState<Outcome>({});
   const [isBusy, setBusy] = useState(false);
-  const isOutdated = outcome.isOutdated || Number(resourceVersion) > Number(base.resourceVersion);
+  const isOutdated = outcome.isOutdated || hasChangedSince(base, item);
+  const hasNewerVersion = Number(item.metadata.resourceVersion) > Number(base.resourceVersion);
 
   const setText = (next: string, version = base) => {
     text.current = next;
@@ -68,8 +73,8 @@ function LoadedEditor({ path, resourceVersion, editable, first, firstText, keep 
     try {
       await work();
     } catch (problem) {
-      const isConflict = problem instanceof ApiError && problem.code === 409;
-      setOutcome({ error: messageOf(problem) + (isConflict ? ". “Update” carries your changes over to the new version." : ""), isOutdated: isConflict });
+      const advice = isConflict(problem) ? ". “Update” carries your changes over to the new version." : "";
+      setOutcome({ error: messageOf(problem) + advice, isOutdated: isConflict(problem) });
     }
     setBusy(false);
   };
@@ -81,13 +86,15 @@ function LoadedEditor({ path, resourceVersion, editable, first, firstText, keep 
   };
 
   const review = attempt(async () => {
-    const { result, warnings } = await withCurrentText((current) => replaceObject(path, base, current, true));
-    setPreview(result.text);
-    setOutcome({ warnings });
+    const replacement = await withCurrentText((current) => replaceObject(path, base, current, true));
+    setPreview(replacement);
+    setOutcome({ warnings: replacement.warnings });
   });
   const save = attempt(async () => {
-    const { result, warnings } = await replaceObject(path, base, text.current, false);
-    show(result, result.text, { note: "Saved.", warnings });
+    const { after, warnings } = await replaceObject(path, base, text.current, false).catch((problem: unknown) => {
+      throw isResultUnknown(problem) ? new Error(`The result is unknown: ${messageOf(problem)}`) : problem;
+    });
+    show(after, after.text, { note: "Saved.", warnings });
   });
   const showLatest = (latest: Snapshot, next: string) =>
     show(latest, next, { note: next === latest.text ? "This is the latest version." : "Your changes are now on top of the latest version." });
@@ -98,20 +105,22 @@ function LoadedEditor({ path, resourceVersion, editable, first, firstText, keep 
     else showLatest(latest, merged.text);
   });
 
-  const reviewed = preview === base.text ? "This changes nothing." : "The server accepts this. What changes, with its defaults:";
-  const status = isOutdated ? "The object has changed since." : preview !== null ? !outcome.error && reviewed : (outcome.note ?? (!editable && "Read-only."));
-  const renderButton = (label: string, run: () => unknown, kind = "", isDisabled = false) => (
-    <button key={label} type="button" class={kind} onClick={() => void run()} disabled={isBusy || isDisabled}>
+  const changesNothing = preview?.after.text === preview?.before.text;
+  const reviewed = changesNothing ? "This changes nothing." : "The server accepts this. What changes, with its defaults:";
+  const remark = [!editable && "Read-only.", hasNewerVersion && "The status shown is not the latest."].filter(Boolean).join(" ");
+  const status = isOutdated ? "The object has changed since." : preview !== null ? !outcome.error && reviewed : (outcome.note ?? remark);
+  const renderButton = (label: string, run: () => unknown, kind: "" | "primary" = "", isDisabled = false) => (
+    <Button key={label} kind={kind} onClick={run} disabled={isBusy || isDisabled}>
       {label}
-    </button>
+    </Button>
   );
   return (
     <section aria-label={preview === null ? "YAML" : "Review"}>
       <div class="row">
         {preview === null
           ? [editable && renderButton("Review", review, "primary"), <Action run={() => navigator.clipboard.writeText(text.current)}>Copy</Action>]
-          : [renderButton("Save", save, "primary", preview === base.text), renderButton("Back", () => (setPreview(null), setOutcome({})))]}
-        {isOutdated && renderButton("Update", update)}
+          : [renderButton("Save", save, "primary", changesNothing), renderButton("Back", () => (setPreview(null), setOutcome({})))]}
+        {(isOutdated || (hasNewerVersion && !preview)) && renderButton("Update", update)}
         <span class="quiet" role="status">
           {status}
         </span>
@@ -127,7 +136,7 @@ function LoadedEditor({ path, resourceVersion, editable, first, firstText, keep 
           onChange={(next) => (setText(next), setOutcome((old) => ({ isOutdated: old.isOutdated })))}
         />
       ) : (
-        <Difference before={base.text} after={preview} />
+        <Difference before={preview.before.text} after={preview.after.text} />
       )}
     </section>
   );
@@ -139,15 +148,11 @@ function ConflictDialog({ latest, text, conflicts, onChoose, onClose }: Conflict
       <Problem text={`Somebody else has also changed ${conflicts.join(", ")}.`} />
       <p>If you keep your values, Review shows what they replace.</p>
       <div class="row end">
-        <button type="button" onClick={onClose}>
-          Cancel
-        </button>
-        <button type="button" class="danger" onClick={() => onChoose(latest.text)}>
+        <Button onClick={onClose}>Cancel</Button>
+        <Button kind="danger" onClick={() => onChoose(latest.text)}>
           Discard all my changes
-        </button>
-        <button type="button" onClick={() => onChoose(text)}>
-          Keep my values
-        </button>
+        </Button>
+        <Button onClick={() => onChoose(text)}>Keep my values</Button>
       </div>
     </Dialog>
   );

@@ -3,7 +3,7 @@
 import { useRef } from "preact/hooks";
 import { request } from "../api/http";
 import { usePolled } from "../api/poll";
-import { Action } from "./common";
+import { Action } from "./button";
 
 const FAULTS = "/podium/v1/faults";
 const LOOK_MS = 2000;

@@ -28,6 +28,7 @@ export function Grid<T>({
   label,
   empty,
   limit = Infinity,
+  onSort,
 }: {
   items: T[];
   columns: GridColumn<T>[];
@@ -36,6 +37,8 @@ export function Grid<T>({
   empty: ComponentChildren;
   /** The number of rows that are shown until the user asks for all. */
   limit?: number;
+  /** Called when the user chooses an order, which needs all items. */
+  onSort?: () => void;
 }) {
   const body = useRef<HTMLTableSectionElement>(null);
   const [, redraw] = useReducer((times: number) => times + 1, 0);
@@ -81,7 +84,7 @@ export function Grid<T>({
                   aria-sort={chosen ? (order.down ? "descending" : "ascending") : undefined}
                 >
                   {column.sort ? (
-                    <button type="button" onClick={() => setOrder({ column: column.title, down: chosen && !order.down })}>
+                    <button type="button" onClick={() => (setOrder({ column: column.title, down: chosen && !order.down }), onSort?.())}>
                       {column.title}
                       {chosen ? (order.down ? " ↓" : " ↑") : ""}
                     </button>

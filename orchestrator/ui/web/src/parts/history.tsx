@@ -1,8 +1,10 @@
 /** The recorded versions of an object, any two of them compared. Loaded only when it is opened. */
 
 import { useState } from "preact/hooks";
+import { parseJson } from "../api/json";
 import { readPages, useLoad } from "../api/poll";
 import type { Obj } from "../api/types";
+import { hasSameContent, omitBookkeeping } from "../model/versions";
 import { go, usePlace, withQuery } from "../router";
 import { Age, Loading } from "./common";
 import { Versions } from "./comparison";
@@ -10,6 +12,8 @@ import { type Gap, GapNotes } from "./gaps";
 
 interface Version {
   revision: number;
+  /** The revision that created the object. */
+  created: number;
   by: string;
   /** The JSON of the object. */
   object: string;
@@ -30,9 +34,20 @@ interface Entry {
 
 function writtenAt({ time, object: json }: Version): string {
   if (time) return time;
-  const item = JSON.parse(json) as Obj;
+  const item = parseJson<Obj>(json);
   const times = ((item.metadata.managedFields ?? []) as Entry[]).map((entry) => entry.time ?? "");
   return [...times, item.metadata.creationTimestamp ?? ""].sort().at(-1) ?? "";
+}
+
+/** The latest version that changed more than bookkeeping. */
+function findLastChange(versions: Version[]): Version | undefined {
+  return versions.findLast((version, index) => index > 0 && (version.deleted || !hasSameContent(parseJson(versions[index - 1]!.object), parseJson(version.object))));
+}
+
+/** Unless the user asks for the status, bookkeeping appears only if nothing else differs. */
+function selectCompared(before: string, after: string, withStatus: boolean): string[] {
+  const versions = [parseJson<Obj>(before), parseJson<Obj>(after)] as const;
+  return withStatus || hasSameContent(...versions) ? [before, after] : versions.map((version) => JSON.stringify(omitBookkeeping(version)));
 }
 
 export default function History({ path, version }: { path: string; version: string }) {
@@ -54,6 +69,7 @@ export default function History({ path, version }: { path: string; version: stri
           Older versions
         </button>
       )}
+      {!next && versions[0] && versions[0].revision > versions[0].created && <span class="quiet">Older versions are no longer recorded.</span>}
     </>
   );
   const newest = versions.at(-1);
@@ -66,7 +82,7 @@ export default function History({ path, version }: { path: string; version: stri
       </div>
     );
   }
-  const to = versions.find((one) => String(one.revision) === query.get("to")) ?? newest;
+  const to = versions.find((one) => String(one.revision) === query.get("to")) ?? (status ? newest : (findLastChange(versions) ?? newest));
   const from = versions.find((one) => String(one.revision) === query.get("from")) ?? versions[Math.max(0, versions.indexOf(to) - 1)]!;
   const choose = (name: string, chosen: Version) => (
     <label>
@@ -92,7 +108,7 @@ export default function History({ path, version }: { path: string; version: stri
         {more}
       </div>
       <GapNotes gaps={gaps} />
-      <Versions id={`${from.revision} ${to.revision}`} load={async () => [from.object, to.object]} />
+      <Versions id={`${from.revision} ${to.revision} ${status}`} load={async () => selectCompared(from.object, to.object, status)} />
     </section>
   );
 }

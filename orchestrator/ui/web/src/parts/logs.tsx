@@ -19,12 +19,12 @@ export function Logs({ pods, namespace }: { pods: Obj[]; namespace: string }) {
   const [previous, setPrevious] = useState(false);
   const box = useRef<HTMLDivElement>(null);
 
-  const sources = pods.flatMap(({ metadata, spec }) => listContainers(spec).map(({ name }): Source => ({ uid: metadata.uid ?? "", pod: metadata.name, container: name })));
+  const sources = pods.flatMap(({ metadata, spec }) => listContainers(spec).map(({ name }): Source => ({ uid: metadata.uid ?? "", pod: metadata.name, container: name, node: spec.nodeName ?? "" })));
   const chosen = sources.filter((source) => !only || nameSource(source) === only).slice(0, MAX_STREAMS);
   const log = useMemo(() => new MergedLog(namespace, previous), [only, previous]);
   useEffect(() => log.follow(chosen), [log, JSON.stringify(chosen)]);
   useEffect(() => () => log.follow([]), [log]);
-  const { lines, gaps } = useStore(log.content);
+  const { lines, gaps, isLoading } = useStore(log.content);
   const word = filter.toLowerCase();
   const shown = useMemo(() => (word ? lines.filter((line) => line.text.toLowerCase().includes(word)) : lines), [lines, word]);
   const element = box.current;
@@ -63,10 +63,13 @@ export function Logs({ pods, namespace }: { pods: Obj[]; namespace: string }) {
         <label>
           <input type="checkbox" checked={previous} onChange={(event) => setPrevious(event.currentTarget.checked)} /> before the last restart
         </label>
-        <button type="button" onClick={download}>
+        <button type="button" onClick={download} disabled={isLoading}>
           Download
         </button>
-        <span class="quiet">{count(shown.length)} lines</span>
+        <span class="quiet">
+          {word && `${count(shown.length)} of `}
+          {count(lines.length)} lines{isLoading && " so far. Loading the rest…"}
+        </span>
         <span class="quiet">Times are in UTC.</span>
       </div>
       {chosen.length < sources.length && !only && <p class="quiet">The first {MAX_STREAMS} of {sources.length} containers are shown.</p>}

@@ -4,7 +4,8 @@ import { useState } from "preact/hooks";
 import { MERGE, request } from "../api/http";
 import { SECRETS, pathOf } from "../api/kinds";
 import type { Obj } from "../api/types";
-import { Action, Problem } from "./common";
+import { Action } from "./button";
+import { Problem } from "./common";
 import { useDraft } from "./drafts";
 import { renderWarnings } from "./values";
 

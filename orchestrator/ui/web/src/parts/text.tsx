@@ -1,10 +1,16 @@
 /** The views of YAML text. */
 
 import { yaml } from "@codemirror/lang-yaml";
+import { syntaxHighlighting } from "@codemirror/language";
 import { unifiedMergeView } from "@codemirror/merge";
-import { EditorState, type Extension } from "@codemirror/state";
+import { Compartment, EditorState, type Extension } from "@codemirror/state";
+import { classHighlighter } from "@lezer/highlight";
 import { EditorView, basicSetup } from "codemirror";
 import { useLayoutEffect, useRef } from "preact/hooks";
+
+const DARK_SCHEME = matchMedia("(prefers-color-scheme: dark)");
+const scheme = new Compartment();
+const getScheme = () => EditorView.darkTheme.of(DARK_SCHEME.matches);
 
 interface TextProperties {
   value: string;
@@ -21,10 +27,15 @@ export function Text({ value, extensions, onMake, onChange, version }: TextPrope
   listener.current = onChange;
   useLayoutEffect(() => {
     const report = EditorView.updateListener.of(({ docChanged, state }) => docChanged && listener.current?.(state.doc.toString()));
-    const state = EditorState.create({ doc: value, extensions: [basicSetup, yaml(), EditorView.contentAttributes.of({ "aria-label": "YAML", tabindex: "0" }), report, ...extensions] });
-    const view = new EditorView({ state, parent: box.current! });
+    const look = [syntaxHighlighting(classHighlighter), scheme.of(getScheme()), EditorView.contentAttributes.of({ "aria-label": "YAML", tabindex: "0" })];
+    const view = new EditorView({ doc: value, extensions: [basicSetup, yaml(), look, report, extensions], parent: box.current! });
+    const followScheme = () => view.dispatch({ effects: scheme.reconfigure(getScheme()) });
+    DARK_SCHEME.addEventListener("change", followScheme);
     onMake?.(view);
-    return () => view.destroy();
+    return () => {
+      DARK_SCHEME.removeEventListener("change", followScheme);
+      view.destroy();
+    };
   }, [version]);
   return <div class="editor" ref={box} />;
 }

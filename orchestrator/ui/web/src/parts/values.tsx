@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { clusterTime } from "../api/clock";
 import { useKinds } from "../api/kinds";
 import { type Selector, formatRequirements } from "../model/selectors";
 import { count, formatQuantity } from "../model/text";
@@ -10,6 +11,8 @@ import { Age, Link } from "./common";
 
 const MAX_LISTED = 12;
 const MAX_TEXT_LENGTH = 200;
+/** The page learns the cluster's time a little late. */
+const CLOCK_LAG_MS = 2000;
 
 interface Target {
   kind: string;
@@ -104,7 +107,7 @@ export function renderSelector(selector: Selector | undefined): ComponentChildre
 export function renderTime(timestamp: string | undefined): ComponentChildren {
   if (!timestamp) return null;
   const text = new Date(timestamp).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
-  return Date.parse(timestamp) > Date.now() ? (
+  return Date.parse(timestamp) > (clusterTime.value ?? Infinity) + CLOCK_LAG_MS ? (
     text
   ) : (
     <>

@@ -8,7 +8,8 @@ import type { Fields, Obj } from "../api/types";
 import { restart, revisionKind, revisions, runCronJob, scale, scaleBy, setPaused, setSuspended } from "../model/actions";
 import { replicasOf } from "../model/health";
 import { formatQuantity } from "../model/text";
-import { Action, Age, Bar, Link, Loading, Refusal } from "./common";
+import { Action } from "./button";
+import { Age, Bar, Link, Loading, Refusal } from "./common";
 import { go, objectAddress } from "../router";
 
 const MAX_REPLICAS = 100_000;
@@ -18,6 +19,10 @@ export function Replicas({ kind, item }: { kind: Kind; item: Obj }) {
   const scalable = kind.kind !== "DaemonSet";
   const allowed = useCan("patch", kind, item.metadata.namespace, item.metadata.name, "scale") && scalable;
   const [typed, setTyped] = useState<string | null>(null);
+  const step = (by: number) => {
+    setTyped(null);
+    return scaleBy(kind, item, by);
+  };
   const number = Number(typed);
   const valid = typed !== null && /^\d+$/.test(typed) && number <= MAX_REPLICAS;
   return (
@@ -32,7 +37,7 @@ export function Replicas({ kind, item }: { kind: Kind; item: Obj }) {
           class="row"
           onSubmit={(event) => event.preventDefault()}
         >
-          <Action isRepeatable run={() => scaleBy(kind, item, -1)} disabled={!wanted} title="One replica less">
+          <Action isRepeatable run={() => step(-1)} disabled={!wanted} title="One replica less">
             −
           </Action>
           <input
@@ -42,7 +47,7 @@ export function Replicas({ kind, item }: { kind: Kind; item: Obj }) {
             value={typed ?? String(wanted)}
             onInput={(event) => setTyped(event.currentTarget.value.trim())}
           />
-          <Action isRepeatable run={() => scaleBy(kind, item, 1)} title="One replica more">
+          <Action isRepeatable run={() => step(1)} title="One replica more">
             +
           </Action>
           <Action kind="primary" isSubmit disabled={!valid || number === wanted} run={() => scale(kind, item, number).then(() => setTyped((latest) => (latest === typed ? null : latest)))}>

@@ -9,7 +9,7 @@ import type { Meta, Table } from "../api/types";
 import { type Resource, useUsage } from "../api/usage";
 import { assessPodStatus } from "../model/health";
 import { buildNameQuery } from "../model/selectors";
-import { bytes, cores, count, formatCell, formatPluralKind } from "../model/text";
+import { bytes, containsWords, cores, count, formatCell, formatPluralKind, splitWords } from "../model/text";
 import { Age, Badge, Link, Loading, Problem, describeForbidden } from "../parts/common";
 import { Grid, type GridColumn } from "../parts/grid";
 import { Search } from "../parts/search";
@@ -17,7 +17,7 @@ import { renderLink } from "../parts/values";
 import { chosen, listAddress, objectAddress, usePlace } from "../router";
 
 const PAGE = 500;
-/** The pages that a search reads at most. */
+/** The pages that a search or a sort reads at most. */
 const SEARCHED_PAGES = 40;
 /** Between two reads of a list that changes all the time. */
 const REFRESH_MS = 700;
@@ -32,12 +32,14 @@ interface Row {
 interface Listing {
   table: Table;
   rows: Row[];
+  /** How many pages were asked for. */
+  pages: number;
 }
 
 async function read(path: string, pages: number, name: string): Promise<Listing> {
   const rows: Row[] = [];
   const fields = name ? buildNameQuery(name) : "";
-  let next = "";
+  let [next, left] = ["", pages];
   let table: Table;
   let columns: Table["columnDefinitions"] = [];
   do {
@@ -45,14 +47,14 @@ async function read(path: string, pages: number, name: string): Promise<Listing>
     if (!columns.length) columns = table.columnDefinitions;
     for (const row of table.rows ?? []) rows.push({ cells: row.cells, meta: row.object.metadata });
     next = table.metadata.continue ?? "";
-    pages -= 1;
-  } while (next && pages > 0);
-  return { table: { ...table, columnDefinitions: columns }, rows };
+    left -= 1;
+  } while (next && left > 0);
+  return { table: { ...table, columnDefinitions: columns }, rows, pages };
 }
 
 /** The first pages of a collection, read again after each change. */
 function useTable(path: string, pages: number, name: string): Loaded<Listing> {
-  const loaded = useLoad(`${path} ${pages} ${name}`, () => read(path, pages, name), { gapMs: REFRESH_MS, isCostly: pages > 1 });
+  const loaded = useLoad(`${path} ${name}`, () => read(path, pages, name), { version: String(pages), gapMs: REFRESH_MS, isCostly: pages > 1 });
   const socket = useRef<WebSocket | null>(null);
   useEffect(() => {
     if (!loaded.value || (socket.current && socket.current.readyState < WebSocket.CLOSING)) return;
@@ -121,15 +123,16 @@ export function Browse() {
 
 function Kinds({ kinds }: { kinds: Kind[] }) {
   const { query } = usePlace();
-  const word = (query.get("q") ?? "").toLowerCase();
+  const words = splitWords(query.get("q"));
   const groups = Map.groupBy(
-    kinds.filter((kind) => kind.verbs.includes("list") && `${kind.kind} ${kind.group}`.toLowerCase().includes(word)),
+    kinds.filter((kind) => kind.verbs.includes("list") && containsWords([kind.kind, `${kind.resource}.${kind.group}`, ...kind.aliases].join(" "), words)),
     (kind) => kind.group,
   );
   return (
     <main>
       <h1>All kinds</h1>
       <Search label="Search kinds" />
+      {!groups.size && <p class="quiet">No kind matches the search.</p>}
       {[...groups].map(([group, members]) => (
         <section key={group}>
           <h2>{group || "core"}</h2>
@@ -149,16 +152,14 @@ function Kinds({ kinds }: { kinds: Kind[] }) {
 function List({ kind, namespace, search }: { kind: Kind; namespace: string; search: string }) {
   const [pages, setPages] = useState(1);
   const [exact, setExact] = useState("");
+  const [isSorted, setSorted] = useState(false);
   const place = kind.namespaced ? namespace : "";
   const { value: listing, error } = useTable(pathOf(kind, place), pages, exact);
-  const words = exact ? [] : search.toLowerCase().split(/\s+/).filter(Boolean);
-  const rows = (listing?.rows ?? []).filter((row) => {
-    const text = [row.meta.name, row.meta.namespace, ...row.cells].join(" ").toLowerCase();
-    return words.every((word) => text.includes(word));
-  });
+  const words = exact ? [] : splitWords(search);
+  const rows = (listing?.rows ?? []).filter(({ meta, cells }) => containsWords([meta.name, meta.namespace, ...cells].join(" "), words));
   const remaining = listing?.table.metadata.remainingItemCount ?? 0;
   const more = Boolean(listing?.table.metadata.continue);
-  const mustReadOn = more && words.length > 0 && pages < SEARCHED_PAGES;
+  const mustReadOn = more && (words.length > 0 || isSorted) && listing!.pages < SEARCHED_PAGES;
   useEffect(() => void (mustReadOn && setPages(SEARCHED_PAGES)), [mustReadOn]);
   const isPod = getBuiltInName(kind) === "Pod";
   // The metrics API has no pages, so the usage of a long list would cost more than the list.
@@ -167,13 +168,14 @@ function List({ kind, namespace, search }: { kind: Kind; namespace: string; sear
     <main>
       <h1>{formatPluralKind(kind.kind, kind.resource)}</h1>
       <Search label={`Search ${kind.resource}`} />
-      {listing && !mustReadOn ? (
+      {listing ? (
         <Grid
           label={kind.kind}
-          items={rows}
+          items={mustReadOn ? [] : rows}
+          onSort={() => setSorted(true)}
           columns={[...columnsOf(kind, listing.table, kind.namespaced && !namespace), ...usageColumns]}
           keyOf={({ meta }) => meta.uid ?? `${meta.namespace}/${meta.name}`}
-          empty={words.length || exact ? `Nothing matches the search${more ? ` among the first ${count(listing.rows.length)}` : ""}.` : `There is no ${kind.kind}${place ? ` in ${place}` : ""}.`}
+          empty={mustReadOn ? "Loading the whole list…" : words.length || exact ? `Nothing matches the search${more ? ` among the first ${count(listing.rows.length)}` : ""}.` : `There is no ${kind.kind}${place ? ` in ${place}` : ""}.`}
         />
       ) : error?.code === 403 ? (
         <p class="refusal">{describeForbidden([pathOf(kind, place)])}</p>
@@ -191,7 +193,7 @@ function List({ kind, namespace, search }: { kind: Kind; namespace: string; sear
       {more && !mustReadOn && (
         <p class="row">
           <span class="quiet">
-            {count(listing?.rows.length ?? 0)} {words.length ? "searched" : "shown"}{remaining ? `, ${count(remaining)} more` : ""}.{isPod && " CPU and memory appear when the list is complete."}
+            {count(listing?.rows.length ?? 0)} {words.length ? "searched" : isSorted ? "sorted" : "shown"}{remaining ? `, ${count(remaining)} more` : ""}.{isPod && " CPU and memory appear when the list is complete."}
           </span>
           <button type="button" onClick={() => setPages(pages + 4)}>
             Show more

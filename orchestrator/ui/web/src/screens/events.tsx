@@ -4,7 +4,7 @@ import { useFeed } from "../api/feed";
 import { EVENTS, pathOf } from "../api/kinds";
 import type { Obj } from "../api/types";
 import { buildFieldQuery } from "../model/selectors";
-import { count } from "../model/text";
+import { containsWords, splitWords } from "../model/text";
 import { Loading, Refusal } from "../parts/common";
 import { EventList } from "../parts/events";
 import { Search } from "../parts/search";
@@ -12,8 +12,7 @@ import { go, usePlace, withQuery } from "../router";
 
 function matchesWords(event: Obj, words: string[]): boolean {
   const { kind, namespace, name } = event["involvedObject"] ?? {};
-  const text = [kind, namespace, name, event["reason"], event["message"]].join(" ").toLowerCase();
-  return words.every((word) => text.includes(word));
+  return containsWords([kind, namespace, name, event["reason"], event["message"]].join(" "), words);
 }
 
 export function EventsScreen() {
@@ -21,7 +20,7 @@ export function EventsScreen() {
   const namespace = query.get("ns") ?? "";
   const onlyWarnings = query.has("warnings");
   const feed = useFeed(pathOf(EVENTS, namespace), onlyWarnings ? buildFieldQuery("type=Warning") : "")!;
-  const words = (query.get("q") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
+  const words = splitWords(query.get("q"));
   const events = feed.items.filter((event) => matchesWords(event, words));
   const list = <EventList events={events} showObjects empty={words.length || onlyWarnings ? "No Event matches." : "There were no Events in the last hour."} />;
   return (
@@ -33,8 +32,9 @@ export function EventsScreen() {
           <input type="checkbox" checked={onlyWarnings} onChange={(event) => go(withQuery({ warnings: event.currentTarget.checked ? "true" : "" }), true)} /> Only warnings
         </label>
       </div>
-      {feed.truncated && <p class="quiet">Only {count(feed.items.length)} of the Events are loaded. Choose a namespace or only warnings to see the others.</p>}
-      {feed.state === "refused" ? <Refusal feeds={[feed]} /> : feed.waiting ? <Loading /> : list}
+      <Refusal feeds={[feed]} />
+      {feed.truncated && <p class="quiet">Choose a namespace or only warnings to see the others.</p>}
+      {feed.waiting ? <Loading /> : feed.state !== "refused" && list}
     </main>
   );
 }

@@ -1,18 +1,18 @@
 import { useState } from "preact/hooks";
 import { loginWithToken, sessionProblem } from "../api/http";
 import { useStore } from "../api/store";
+import { Button } from "../parts/button";
 import { Problem, messageOf } from "../parts/common";
 
 export function Login() {
   const [token, setToken] = useState("");
   const error = useStore(sessionProblem);
+  const [isBusy, setBusy] = useState(false);
   const submit = async (event: Event) => {
     event.preventDefault();
-    try {
-      await loginWithToken(token.trim());
-    } catch (refusal) {
-      sessionProblem.set(messageOf(refusal));
-    }
+    setBusy(true);
+    await loginWithToken(token.trim()).catch((refusal: unknown) => sessionProblem.set(messageOf(refusal)));
+    setBusy(false);
   };
   return (
     <main class="login">
@@ -26,9 +26,9 @@ export function Login() {
           Or paste a bearer token, as <code>kubectl create token NAME</code> prints it
           <input type="password" autocomplete="off" required value={token} onInput={(event) => setToken(event.currentTarget.value)} />
         </label>
-        <button type="submit" class="primary">
+        <Button kind="primary" isSubmit isBusy={isBusy}>
           Log in
-        </button>
+        </Button>
       </form>
     </main>
   );

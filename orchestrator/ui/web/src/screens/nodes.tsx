@@ -5,7 +5,7 @@ import { NODES, NODE_METRICS, pathOf } from "../api/kinds";
 import type { Obj } from "../api/types";
 import { useUsage } from "../api/usage";
 import { nodeHealth } from "../model/health";
-import { bytes, cores, formatTaint, quantity } from "../model/text";
+import { bytes, containsWords, cores, formatTaint, quantity, splitWords } from "../model/text";
 import { Age, Badge, Bar, Link, Loading, Refusal } from "../parts/common";
 import { Simulation } from "../parts/faults";
 import { Grid, type GridColumn } from "../parts/grid";
@@ -24,12 +24,9 @@ export function Nodes() {
   const { query } = usePlace();
   const feed = useFeed(pathOf(NODES));
   const getUsage = useUsage(pathOf(NODE_METRICS));
-  const words = (query.get("q") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
+  const words = splitWords(query.get("q"));
   const nodes = feed?.items ?? [];
-  const found = !words.length ? nodes : nodes.filter((node) => {
-    const text = `${node.metadata.name} ${Object.entries(node.metadata.labels ?? {}).join(" ")} ${taintsOf(node)}`.toLowerCase();
-    return words.every((word) => text.includes(word));
-  });
+  const found = !words.length ? nodes : nodes.filter((node) => containsWords(`${node.metadata.name} ${Object.entries(node.metadata.labels ?? {}).join(" ")} ${taintsOf(node)}`, words));
   const used = (resource: "cpu" | "memory", write: (value: number) => string) => (node: Obj) => {
     const amount = getUsage(node.metadata, resource);
     const limit = room(node, resource);

@@ -36,7 +36,7 @@ export function Now() {
       <h1>Now</h1>
       <dl class="figures">
         <Figure name="Nodes ready" to={screen("nodes")} text={nodes?.state === "refused" || nodes?.waiting ? "–" : `${nodes?.state === "loading" ? "…" : count(ready)} of ${count((nodes?.items.length ?? 0) + (nodes?.remaining ?? 0))}`} />
-        <Figure name="Workloads" to={screen("workloads")} text={workloads.length ? count(workloads.reduce((sum, total) => sum + total)) : "–"} />
+        <Figure name="Workloads" to={screen("workloads")} text={workloads.length ? `${workloads.length < WORKLOADS.length ? "at least " : ""}${count(workloads.reduce((sum, total) => sum + total))}` : "–"} />
         <Figure name="Pods" to={listAddress(PODS)} text={pods === null ? "–" : count(pods)} />
         <Figure name="CPU used on nodes" to={screen("nodes")} text={formatUsedShare("cpu")} />
         <Figure name="Memory used on nodes" to={screen("nodes")} text={formatUsedShare("memory")} />

@@ -11,7 +11,8 @@ import { describeDeletion } from "../model/deletion";
 import { type Health, healthOf } from "../model/health";
 import { Overview } from "../overview";
 import { Chain } from "../parts/chain";
-import { Action, Age, Badge, Link, Loading, Problem, Refusal, Tabs, useLoaded } from "../parts/common";
+import { Action } from "../parts/button";
+import { Age, Badge, Link, Loading, Problem, Refusal, Tabs, useLoaded } from "../parts/common";
 import { NodeActions } from "../parts/drain";
 import { Remedies } from "../parts/remedies";
 import { Events } from "../parts/events";
@@ -22,6 +23,7 @@ import { CronJobActions, Revisions, WorkloadActions } from "../parts/workload";
 import { chosen, listAddress, usePlace, withQuery } from "../router";
 
 const WORKLOADS = ["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"];
+const DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container";
 const WITH_REVISIONS = ["Deployment", "StatefulSet", "DaemonSet"];
 
 export function ObjectScreen() {
@@ -114,6 +116,7 @@ function Shown({ kind, namespace, name }: { kind: Kind; namespace: string; name:
         <p>{why?.sentence ? <strong>{why.sentence}</strong> : why?.facts}</p>
         {whyError && <p class="quiet">Not checked for problems: {whyError.message}</p>}
         {why?.next && <Remedies advice={why.next} />}
+        {why?.unchecked && <p class="quiet">Not checked: {why.unchecked}</p>}
         {why?.address && <Address {...why.address} />}
         {why && why.path.length > 1 && <p class="quiet">{why.path.join(" → ")}</p>}
       </section>
@@ -143,7 +146,7 @@ function tabsOf(kindName: string): string[] {
 function ShellTab({ item }: { item: Obj }) {
   const Shell = useLoaded(() => import("../parts/shell"));
   const names: string[] = (item.spec?.containers ?? []).map((one: { name: string }) => one.name);
-  const [container, setContainer] = useState(names[0] ?? "");
+  const [container, setContainer] = useState(names.find((name) => name === item.metadata.annotations?.[DEFAULT_CONTAINER]) ?? names[0] ?? "");
   const allowed = useAccess("create", PODS, item.metadata.namespace, item.metadata.name, "exec");
   if (allowed === false) return <p class="refusal">You do not have permission to run commands in this pod.</p>;
   if (!allowed || !Shell) return <Loading />;
@@ -186,5 +189,6 @@ function YamlTab({ kind, item, path }: { kind: Kind; item: Obj; path: string }) 
     );
   }
   if (!Editor || editable === undefined) return <Loading />;
-  return <Editor path={path} resourceVersion={item.metadata.resourceVersion ?? ""} editable={editable} />;
+  const title = [item.metadata.namespace, kind.group ? `${kind.resource}.${kind.group}` : kind.resource, item.metadata.name].filter(Boolean).join("/");
+  return <Editor path={path} title={title} item={item} editable={editable} />;
 }

@@ -1,42 +1,52 @@
 /** The changes in a namespace or the whole cluster, and what differs between any two of their revisions. */
 
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { readPages, useLoad, usePolled } from "../api/poll";
+import { count, splitWords } from "../model/text";
+import { type Change, type Page, hasFields, searchChanges, titleOf } from "../model/timeline";
 import { ChangedFields } from "../parts/changes";
 import { Age, Link, Loading, useLoaded } from "../parts/common";
-import { type Gap, GapNotes } from "../parts/gaps";
+import { GapNotes } from "../parts/gaps";
 import { Search } from "../parts/search";
 import { addressOfPath, go, usePlace, withQuery } from "../router";
 
 const PAGE = 100;
+/** A search reads larger pages, and this many at a time. */
+const [SEARCHED_PAGE, SEARCHED_PAGES] = [1000, 5];
 const REFRESH_MS = 5000;
 /** Changes between two revisions that are compared at most. */
 const COMPARED = 1000;
-
-interface Change {
-  revision: number;
-  time: string;
-  by: string;
-  verb: string;
-  kind: string;
-  namespace: string;
-  name: string;
-  path: string;
-}
-
-/** `next`: the revision before which there may be older ones; 0: there are none. */
-interface Page {
-  changes: Change[];
-  next: number;
-  gaps?: Gap[];
-}
 
 function buildPath(query: Record<string, string | number | boolean>): string {
   return `/podium/v1/timeline?${new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)]))}`;
 }
 
-function titleOf(change: Change): string {
-  return `${change.kind.toLowerCase()}/${change.name}`;
+/** The latest changes that contain the words. `steps` counts how often the user has asked for changes. */
+function useChanges(filter: { namespace: string; components: boolean }, words: string[], steps: number, intervalMs?: number) {
+  const path = buildPath({ ...filter, limit: words.length ? SEARCHED_PAGE : PAGE });
+  const key = [path, ...words].join(" ");
+  const wanted = useRef("");
+  useEffect(() => {
+    wanted.current = key;
+    return () => void (wanted.current = "");
+  }, [key]);
+  const load = async () => {
+    const pages = await readPages<Page>(path, words.length ? steps * SEARCHED_PAGES : steps);
+    const changes = pages.flatMap((page) => page.changes);
+    const found = await searchChanges(changes, words, () => wanted.current === key);
+    return { ...pages.at(-1)!, changes: found, gaps: pages.flatMap(({ gaps }) => gaps ?? []), readCount: changes.length };
+  };
+  return useLoad(key, load, { version: String(steps), intervalMs, isCostly: words.length > 0 });
+}
+
+/** Says why the list may not have all changes. */
+function Omissions({ expired, restricted }: Page) {
+  return (
+    <>
+      {expired && <p class="quiet">Older changes are no longer recorded. A cluster in memory, or with the setting history: off, keeps about 8 minutes of its time.</p>}
+      {restricted && <p class="quiet">Only the changes of objects that you may list are shown.</p>}
+    </>
+  );
 }
 
 export function Timeline() {
@@ -45,13 +55,10 @@ export function Timeline() {
   const namespace = query.get("ns") ?? "";
   const components = query.get("components") === "true";
   const [from, to] = [Number(query.get("from")), Number(query.get("to"))];
-  const path = buildPath({ namespace, components, limit: PAGE });
+  const words = splitWords(query.get("q"));
   // The rows stand still while the user reads older changes or chooses revisions.
   const intervalMs = pageCount > 1 || from || to ? undefined : REFRESH_MS;
-  const { value: pages, error, reload } = useLoad(path, () => readPages<Page>(path, pageCount), { version: String(pageCount), intervalMs });
-  const page = pages && { changes: pages.flatMap(({ changes }) => changes), next: pages.at(-1)!.next };
-  const words = (query.get("q") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
-  const shown = page?.changes.filter((one) => words.every((word) => `${titleOf(one)} ${one.namespace} ${one.by} ${one.verb}`.toLowerCase().includes(word)));
+  const { value: page, error, reload } = useChanges({ namespace, components }, words, pageCount, intervalMs);
   const choice = (name: "from" | "to", chosen: number, { revision }: Change) => (
     <input type="radio" name={name} aria-label={`${name} revision ${revision}`} checked={chosen === revision} onChange={() => go(withQuery({ [name]: String(revision) }), true)} />
   );
@@ -68,8 +75,8 @@ export function Timeline() {
         </button>
         <span class="quiet">Choose two revisions to compare them.</span>
       </div>
-      <GapNotes gaps={pages?.flatMap(({ gaps }) => gaps ?? []) ?? []} />
-      {!shown ? (
+      <GapNotes gaps={page?.gaps ?? []} />
+      {!page ? (
         <Loading error={error} />
       ) : (
         <div class="grid timeline" tabIndex={0} role="region" aria-label="Changes">
@@ -84,14 +91,14 @@ export function Timeline() {
               </tr>
             </thead>
             <tbody>
-              {shown.map((one) => (
+              {page.changes.map((one) => (
                 <tr key={`${one.revision} ${one.path}`}>
                   <td>{choice("from", from, one)}</td>
                   <td>{choice("to", to, one)}</td>
                   <td>
                     <Link to={addressOfPath(one.path)}>{titleOf(one)}</Link> {one.verb}
                     {!namespace && one.namespace && <span class="quiet"> in {one.namespace}</span>}
-                    {one.verb === "changed" && one.kind !== "Secret" && <ChangedFields path={one.path} revision={one.revision} />}
+                    {hasFields(one) && <ChangedFields change={one} words={words} />}
                   </td>
                   <td class="wide">{one.by.replace(/^control-plane\/(controllers\/)?/, "")}</td>
                   <td class="wide">{one.revision}</td>
@@ -102,9 +109,11 @@ export function Timeline() {
               ))}
             </tbody>
           </table>
-          {!shown.length && <p class="quiet">No such change that you may read is recorded{page!.next ? " among the latest" : ""}.</p>}
+          {!page.changes.length && <p class="quiet">No such change that you may read is recorded{page.next ? " among the latest" : ""}.</p>}
         </div>
       )}
+      {page && <Omissions {...page} />}
+      {page && page.next > 0 && words.length > 0 && <p class="quiet">Only the latest {count(page.readCount)} changes were searched.</p>}
       {page && page.next > 0 && (
         <button type="button" onClick={() => setPageCount(pageCount + 1)}>
           Older changes
@@ -131,7 +140,8 @@ function Between({ namespace, from, to }: { namespace: string; from: number; to:
       </h2>
       {page.next > 0 && <p class="quiet">Only the objects written since revision {page.next} are listed: choose closer revisions.</p>}
       <GapNotes gaps={page.gaps ?? []} />
-      {!objects.size && !page.gaps && <p class="quiet">Nothing that you may read differs.</p>}
+      <Omissions {...page} />
+      {!objects.size && !page.gaps && !page.expired && <p class="quiet">Nothing that you may read differs.</p>}
       {[...objects].map(([path, changes]) => {
         const ends = [changes.at(-1)!.verb === "created" && "created", changes[0]!.verb === "deleted" && "deleted"];
         return (

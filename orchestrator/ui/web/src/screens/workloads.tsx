@@ -4,6 +4,7 @@ import { useFeed } from "../api/feed";
 import { CRONJOBS, DAEMONSETS, DEPLOYMENTS, JOBS, type Kind, STATEFULSETS, pathOf } from "../api/kinds";
 import type { Obj } from "../api/types";
 import { healthOf, replicasOf } from "../model/health";
+import { containsWords, splitWords } from "../model/text";
 import { Age, Badge, Link, Loading, Refusal } from "../parts/common";
 import { Grid, type GridColumn } from "../parts/grid";
 import { Search } from "../parts/search";
@@ -54,17 +55,14 @@ export function Workloads() {
   const namespace = query.get("ns") ?? "";
   const feeds = KINDS.map((kind) => ({ kind, feed: useFeed(pathOf(kind, namespace)) }));
   const isRestricted = feeds.some(({ feed }) => feed?.state === "refused");
-  const words = (query.get("q") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
+  const words = splitWords(query.get("q"));
   const rows = feeds.flatMap(({ kind, feed }) =>
     (feed?.items ?? [])
       // Jobs of a CronJob are listed with it.
       .filter((item) => kind.kind !== "Job" || !item.metadata.ownerReferences?.some((owner) => owner.kind === "CronJob"))
       .map((item) => ({ kind, item })),
   );
-  const found = !words.length ? rows : rows.filter((row) => {
-    const text = `${row.item.metadata.name} ${row.item.metadata.namespace} ${row.kind.kind} ${imagesOf(row)}`.toLowerCase();
-    return words.every((word) => text.includes(word));
-  });
+  const found = !words.length ? rows : rows.filter((row) => containsWords(`${row.item.metadata.name} ${row.item.metadata.namespace} ${row.kind.kind} ${imagesOf(row)}`, words));
   const loading = feeds.some(({ feed }) => feed?.waiting);
   return (
     <main>
