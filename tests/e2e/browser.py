@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from axe_playwright_python.sync_playwright import Axe
-from playwright.sync_api import Browser, Page, expect, sync_playwright
+from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
 
 from orchestrator.embedding.blocking import BlockingCluster
 from tests.e2e import without_netlink
@@ -62,12 +62,16 @@ def open_page(browser: Browser, width: int = 1280, seed: int = 0) -> Page:
     return page
 
 
-def create_login_link(cluster: BlockingCluster) -> str:
+def run_podium(cluster: BlockingCluster, *arguments: str) -> str:
     with tempfile.NamedTemporaryFile("w") as file:
         file.write(cluster.kubeconfig())
         file.flush()
-        command = [*COMMAND, "ui", "--print", "--kubeconfig", file.name]
+        command = [*COMMAND, *arguments, "--kubeconfig", file.name]
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
+
+
+def create_login_link(cluster: BlockingCluster) -> str:
+    return run_podium(cluster, "ui", "--print")
 
 
 def show_screen(page: Page, address: str) -> None:
@@ -87,3 +91,11 @@ def list_accessibility_violations(page: Page) -> list[str]:
     violations = Axe().run(page).response["violations"]
     serious = [violation for violation in violations if violation["impact"] in ("serious", "critical")]
     return [f"{violation['id']}: {violation['nodes'][0]['html']}" for violation in serious]
+
+
+def get_button(page: Page, name: str) -> Locator:
+    return page.get_by_role("button", name=name, exact=True).first
+
+
+def get_editor(page: Page) -> Locator:
+    return page.get_by_role("textbox", name="YAML")

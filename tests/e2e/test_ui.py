@@ -193,6 +193,7 @@ def test_two_revisions_of_a_namespace_are_compared(page: Page, daemon: Daemon) -
     last = run_for_revision("create", "configmap", "grass")
     page.goto(page.url.split("/ui/")[0] + "/ui/timeline?ns=past")
     page.get_by_label(f"from revision {first}").check()
+    expect(page.get_by_text("no longer recorded")).to_have_count(0)
     page.get_by_label(f"to revision {last}").check()
     page.reload()  # the address has the choice
     expect(page.get_by_role("button", name="configmap/grass created")).to_be_visible()
@@ -216,6 +217,11 @@ def test_a_simulated_node_loses_its_power_and_time_passes(browser: Browser, caps
         page.get_by_role("link", name="Nodes", exact=True).click()
         page.get_by_role("button", name="+ 10 minutes").click()
         expect(page.get_by_role("row", name="node-2")).to_contain_text("unreachable")
+        expect(page.get_by_role("row", name="node-2").locator("time")).to_have_text("10m")
+        page.get_by_role("button", name="+ 1 hour").click()
+        expect(page.get_by_role("row", name="node-2").locator("time")).to_have_text("70m")
+        page.get_by_role("link", name="Timeline").click()
+        expect(page.get_by_text("Older changes are no longer recorded")).to_be_visible()
         page.context.close()
         assert cluster.cluster.off == {"node-2"}
     assert "stop crashed" not in capsys.readouterr().out

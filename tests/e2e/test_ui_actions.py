@@ -7,7 +7,7 @@ import pytest
 from playwright.sync_api import expect
 
 from orchestrator import Cluster
-from tests.diagnostics.parts import MINUTELY_CRONJOB, MOUNT, object_
+from tests.diagnostics.parts import MINUTELY_CRONJOB, MOUNT, definition, object_
 from tests.diagnostics.situations import pod, workload
 from tests.e2e.browser import create_login_link, launch_chromium, log_in_as_admin, open_page, show_screen
 from tests.e2e.daemon import COMMAND
@@ -113,6 +113,32 @@ def test_quick_clicks_on_plus_all_count_as_with_the_verb(page, cluster, run_verb
         cluster.delete("deployment", "many", namespace=namespace)
 
 
+def test_plus_replaces_a_typed_number_of_replicas(page, cluster):
+    cluster.apply(build_deployment("typed"), namespace="page")
+    show_screen(page, "object/apps/v1/deployments/page/typed")
+    page.get_by_label("Number of replicas").fill("7")
+    page.get_by_title("One replica more").click()
+    expect(page.get_by_label("Number of replicas")).to_have_value("2")
+    cluster.delete("deployment/typed", namespace="page")
+
+
+def test_a_confirmation_applies_only_to_what_the_user_saw(page, cluster):
+    def roll_out(image):
+        cluster.apply(build_deployment("raced", image=image), namespace="page")
+        expect(page.get_by_role("row", name="current", include_hidden=True)).to_contain_text(image)
+
+    show_screen(page, "object/apps/v1/deployments/page/raced?tab=Revisions")
+    roll_out("app:1")
+    roll_out("app:2")
+    click(page, "Roll back")
+    roll_out("app:3")
+    confirm(page)
+    expect(page.get_by_role("alert")).to_contain_text("Somebody has changed raced meanwhile")
+    click(page, "Close")
+    assert cluster.get("deployment/raced", namespace="page").spec.template.spec.containers[0].image == "app:3"
+    cluster.delete("deployment/raced", namespace="page")
+
+
 def test_a_drain_names_its_losses_and_leaves_the_same_pods_as_the_verb(page, cluster, run_verb):
     cluster.apply(workload("DaemonSet"))
     for namespace, node in zip(TWINS, ("node-1", "node-2"), strict=True):
@@ -192,12 +218,74 @@ def test_a_phone_shows_the_namespaces_of_rows_with_equal_names(page, cluster):
 
 
 @pytest.mark.nightly
-def test_a_search_covers_the_rows_after_the_first_page(page, cluster):
+def test_a_search_and_a_sort_cover_the_rows_after_the_first_page(page, cluster):
     cluster.apply("---\n".join(object_("ConfigMap", f"row-{number:03}") for number in range(520)), namespace="verb")
     show_screen(page, "browse/-/v1/configmaps?ns=verb")
     expect(page.get_by_text("500 shown")).to_be_visible()
     page.get_by_label("Search configmaps").fill("ow-519")
     expect(page.get_by_role("link", name="row-519")).to_be_visible()
+    show_screen(page, "browse")
+    show_screen(page, "browse/-/v1/configmaps?ns=verb")
+    expect(page.get_by_text("500 shown")).to_be_visible()
+    click(page, "Name")
+    click(page, "Name ↑")
+    expect(page.get_by_role("row").nth(1)).to_contain_text("row-519")
+
+
+def test_kinds_are_found_by_their_plural_and_their_short_names(page):
+    for word, kind in (("deployments", "Deployment"), ("hpa", "HorizontalPodAutoscaler"), ("svc", "Service")):
+        show_screen(page, f"browse?q={word}")
+        expect(page.get_by_role("main").get_by_role("link")).to_have_text([kind])
+
+
+def test_large_integers_are_neither_shown_nor_copied_rounded(page, cluster):
+    number = 2**53 + 1
+    column = "additionalPrinterColumns: [{name: Size, type: integer, jsonPath: .size}], served: true"
+    cluster.apply(definition("widgets").replace("served: true", column))
+    cluster.wait("customresourcedefinition/widgets.example.com", "Established")
+    cluster.apply(object_("Widget", "large", f"size: {number}, sizes: [{number}]", "example.com/v1"))
+    for address, count in (("browse/example.com/v1/widgets", 1), ("object/example.com/v1/widgets/default/large", 3)):
+        show_screen(page, address)
+        expect(page.get_by_text(str(number))).to_have_count(count)
+    template = "template: {spec: {restartPolicy: Never, containers: [{name: a, image: a}]}}"
+    job = f"suspend: true, activeDeadlineSeconds: {number}, {template}"
+    spec = f"spec: {{schedule: '@yearly', jobTemplate: {{spec: {{{job}}}}}}}"
+    cluster.apply(object_("CronJob", "large", spec, "batch/v1"))
+    show_screen(page, "object/batch/v1/cronjobs/default/large")
+    click(page, "Run now")
+    expect(page.get_by_role("heading", name="large-manual")).to_be_visible()
+    assert [job.spec.activeDeadlineSeconds for job in cluster.list("jobs")] == [number]
+
+
+@pytest.mark.nightly
+def test_the_search_of_the_timeline_covers_the_changed_fields_of_older_rows(page, cluster):
+    for tag in ("old", "v4.5.6"):
+        cluster.apply(build_deployment("tagged", image=f"app:{tag}"), namespace="page")
+    cluster.delete("deployment/tagged", namespace="page")
+    for number in range(110):
+        cluster.apply(object_("ConfigMap", "busy", f"data: {{a: '{number}'}}"), namespace="page")
+    show_screen(page, "timeline?ns=page&q=V4.5.6")
+    expect(page.locator(".fields")).to_have_text([re.compile(r"app:old → app:v4\.5\.6")])
+
+
+@pytest.mark.nightly
+def test_a_token_in_curly_quotes_is_refused_with_the_cause(browser, cluster):
+    page = open_page(browser)
+    page.goto(create_login_link(cluster).partition("#")[0])
+    page.get_by_label("Or paste a bearer token").fill("“abc”")
+    click(page, "Log in")
+    expect(page.get_by_role("alert")).to_contain_text("The token contains the character “")
+    page.context.close()
+
+
+def test_the_shell_opens_in_the_default_container(page, cluster):
+    metadata = {"name": "pair", "annotations": {"kubectl.kubernetes.io/default-container": "second"}}
+    containers = [{"name": name, "image": "app"} for name in ("first", "second")]
+    spec = {"containers": containers, "schedulerName": "none"}
+    cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+    with page.expect_websocket(lambda socket: "/exec" in socket.url) as opened:
+        show_screen(page, "object/-/v1/pods/default/pair?tab=Shell")
+    assert "container=second" in opened.value.url
 
 
 @pytest.mark.nightly

@@ -1,6 +1,8 @@
 """The web page against a daemon on each runtime: logs, the shell, and a restart."""
 
+import os
 import re
+import signal
 
 import pytest
 from playwright.sync_api import expect
@@ -82,7 +84,8 @@ def test_search_and_download_cover_the_whole_log_with_its_last_line(page, space)
     show_pod(page, space, "Logs", f"echo ERROR early; {build_counter(3000)}; printf 'panic: no newline'; exit 1")
     with page.expect_websocket(lambda socket: "sinceTime" in socket.url) as resumed:
         expect(page.get_by_text("3,002 lines")).to_be_visible()
-    resumed.value.wait_for_event("close")
+    if not resumed.value.is_closed():
+        resumed.value.wait_for_event("close")
     page.wait_for_timeout(300)  # The repeated lines must have no visible effect.
     assert download_log(page) == space("logs", "app").splitlines()
     page.get_by_label("Filter lines").fill("error")
@@ -99,6 +102,41 @@ def test_a_cut_log_says_so_and_choosing_containers_doubles_no_line(page, space):
         expect(cut).to_be_visible(visible=is_cut)
     page.get_by_label("before the last restart").check()
     expect(page.get_by_text(re.compile('previous terminated container "c0"'))).to_be_visible()
+
+
+def test_a_long_log_shows_its_end_first_and_is_downloaded_only_when_it_is_whole(page, space):
+    tab = page.context.new_page()
+    tab.route_web_socket(re.compile("tailLines=200001"), lambda socket: None)
+    show_pod(page, space, "Overview", build_counter(5000))
+    space.wait("a completed pod", lambda: space.json("get", "pod", "app")["status"]["phase"] == "Succeeded")
+    tab.goto(page.url.replace("Overview", "Logs"))
+    expect(tab.get_by_text("1,000 lines so far. Loading the rest…")).to_be_visible()
+    expect(tab.locator(".line").last).to_contain_text("line 5000")
+    expect(tab.get_by_role("button", name="Download")).to_be_disabled()
+    tab.close()
+    page.get_by_role("link", name="Logs").click()
+    assert len(download_log(page)) == 5000
+    expect(page.get_by_text("rotates")).to_have_count(0)
+
+
+def test_a_rotated_log_says_that_its_start_may_be_gone(page, space):
+    show_pod(page, space, "Overview", f"echo first; {build_counter(6000).replace('line', 'x' * 4000)}")
+    space.wait("a completed pod", lambda: space.json("get", "pod", "app")["status"]["phase"] == "Succeeded")
+    page.get_by_role("link", name="Logs").click()
+    expect(page.get_by_text("its node rotates it, which may have removed its start")).to_be_visible()
+    assert "first" not in download_log(page)
+
+
+def test_the_page_says_that_it_is_stale_while_the_daemon_is_paused(page, daemon):
+    show_screen(page, "nodes")
+    expect(page.get_by_role("link", name="node-1")).to_be_visible()
+    pid = daemon.record().pid
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        expect(page.get_by_role("alert")).to_contain_text("What you see is stale", timeout=20_000)
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    expect(page.get_by_role("alert")).to_have_count(0)
 
 
 def test_the_server_says_why_there_is_no_log_and_no_shell(page, space):

@@ -8,7 +8,7 @@ from playwright.sync_api import expect
 
 from orchestrator import Cluster
 from tests.diagnostics.parts import definition, object_
-from tests.e2e.browser import MARKUP, launch_chromium, log_in_as_admin, show_screen
+from tests.e2e.browser import MARKUP, get_editor, launch_chromium, log_in_as_admin, show_screen
 from tests.ui.mistakes import build_application
 
 pytestmark = pytest.mark.e2e
@@ -73,10 +73,6 @@ def holding_requests(page, pattern):
     with page.expect_request(re.compile(pattern)):
         yield
     page.unroute(re.compile(pattern))
-
-
-def get_editor(page):
-    return page.get_by_role("textbox", name="YAML")
 
 
 def append_to_value(page, value, text):

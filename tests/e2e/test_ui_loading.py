@@ -65,11 +65,21 @@ def test_no_request_waits_in_the_cache_for_an_equal_request_of_another_tab(page)
 def test_probes_do_not_pile_up_while_the_server_is_silent(page):
     for path in ("/api", "/apis"):
         set_fault(page, path, "() => Promise.reject(new TypeError())")
-    for path in ("/version", "/api/v1/secrets"):
+    for path in ("/ui/clock", "/api/v1/secrets"):
         set_fault(page, path, "() => new Promise(() => {})")
     show_screen(page, "browse/-/v1/secrets")
     page.clock.run_for(20_000)
-    assert count_requests(page, "/version") == 1
+    assert count_requests(page, "/ui/clock") == 1
+
+
+def test_an_action_without_a_response_ends_with_an_unknown_result(page):
+    page.clock.resume()
+    show_screen(page, "object/-/v1/nodes/-/node-1")
+    silence = "(_, {signal}) => new Promise((_, reject) => signal.onabort = () => reject(signal.reason))"
+    set_fault(page, "/api/v1/nodes/node-1", silence)
+    page.get_by_role("button", name="Cordon").click()
+    page.clock.fast_forward(66_000)
+    expect(page.get_by_role("dialog", name="The result is unknown")).to_be_visible(timeout=30_000)
 
 
 def test_one_slow_response_does_not_delay_the_next_list_of_problems_but_two_do(page):

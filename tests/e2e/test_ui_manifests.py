@@ -3,14 +3,16 @@
 import base64
 import json
 import subprocess
+from random import Random
 
 import pytest
 from playwright.sync_api import expect
 
 from orchestrator import Cluster
-from tests.diagnostics.parts import definition, object_
-from tests.e2e.browser import launch_chromium, log_in_as_admin, show_screen
+from tests.diagnostics.parts import definition, join_manifests, object_
+from tests.e2e.browser import get_editor, launch_chromium, list_accessibility_violations, log_in_as_admin, show_screen
 from tests.ui.awkward import generate_files
+from tests.ui.mistakes import build_deployment
 
 pytestmark = pytest.mark.e2e
 
@@ -41,16 +43,12 @@ def kubectl(cluster, newest_kubectl, tmp_path):
     (tmp_path / "config").write_text(cluster.kubeconfig())
     environment = {"HOME": str(tmp_path), "KUBECONFIG": str(tmp_path / "config")}
 
-    def run(*arguments):
+    def run(*arguments, exit_code=0):
         result = subprocess.run([newest_kubectl, *arguments], env=environment, capture_output=True)
-        assert result.returncode == 0, result.stderr
+        assert result.returncode == exit_code, result.stderr
         return result.stdout
 
     return run
-
-
-def get_editor(page):
-    return page.get_by_role("textbox", name="YAML")
 
 
 def click(page, *names):
@@ -80,8 +78,8 @@ def save(page):
     expect(page.get_by_role("status")).to_have_text("Saved.")
 
 
-def open_creator(page):
-    show_screen(page, "create")
+def open_creator(page, namespace="default"):
+    show_screen(page, f"create?ns={namespace}")
     expect(page.get_by_label("New objects").get_by_role("textbox")).to_be_visible()
     replace_text(page, " ")
 
@@ -121,6 +119,137 @@ def test_upload_and_save_store_the_same_values_as_kubectl(page, kubectl, tmp_pat
         append_to_line(page, "metadata", "\n  labels: {edited: page}")
         save(page)
     assert read_specs(kubectl, "default") == expected
+
+
+def generate_refusals(seed):
+    """Files in which objects that the server refuses stand among good ones, as documents and as items of a List."""
+    random = Random(seed)
+    good = [object_("ConfigMap", f"good-{number}", f"data: {{a: '{number}'}}") for number in range(8)]
+    refused = [
+        object_("ConfigMap", "kube-root-ca.crt", "data: {a: taken}"),
+        object_("ConfigMap", "Upper"),
+        object_("ConfigMap", "key", "data: {'a b': c}"),
+        object_("ConfigMap", "good-0", "data: {a: again}"),
+        object_("Unknown", "kind", version="absent.example/v1"),
+    ]
+    manifests = random.sample(good + refused, len(good + refused))
+    # kubectl checks the fields of a List itself, and drops the whole file for one unknown field.
+    manifests.insert(random.choice((0, 2, 10, 12)), object_("ConfigMap", "typo", "dta: {}"))
+    items = ", ".join(manifest.strip() for manifest in manifests[4:10])
+    return {
+        "a.yaml": "".join(f"---\n{manifest}" for manifest in manifests[:4]),
+        "b.yaml": f"apiVersion: v1\nkind: List\nitems: [{items}]\n",
+        "c.yaml": "".join(f"---\n{manifest}" for manifest in manifests[10:]),
+    }
+
+
+@pytest.mark.nightly_except("0")
+@pytest.mark.parametrize("seed", range(6))
+def test_an_upload_with_refused_objects_leaves_the_same_objects_as_kubectl(page, cluster, kubectl, tmp_path, seed):
+    files, namespaces = generate_refusals(seed), (f"by-page-{seed}", f"by-kubectl-{seed}")
+    for namespace in namespaces:
+        cluster.apply(object_("Namespace", namespace))
+        cluster.wait("configmap/kube-root-ca.crt", lambda _: True, namespace=namespace)
+    (tmp_path / "files").mkdir()
+    for name, text in files.items():
+        (tmp_path / "files" / name).write_text(text)
+    kubectl("create", "-n", namespaces[1], "-f", tmp_path / "files", exit_code=1)
+    open_creator(page, namespaces[0])
+    upload(page, files)
+    expect(get_editor(page)).to_contain_text(files["c.yaml"].splitlines()[-1])
+    click(page, "Create")
+    expect(page.get_by_role("status")).to_contain_text("8 of 14 objects created")
+    expect(page.get_by_role("status")).to_contain_text(f"Created ConfigMap good-1 in {namespaces[0]}")
+    expect(page.get_by_role("alert").filter(has_text=f" in {namespaces[0]} (line ")).to_have_count(6)
+    by_page, by_kubectl = (
+        {item.metadata.name: item.get("data") for item in cluster.list("configmaps", namespace=namespace)}
+        for namespace in namespaces
+    )
+    assert by_page == by_kubectl
+
+
+def test_a_creation_whose_response_is_lost_has_an_unknown_result(page, cluster):
+    def lose_response(route):
+        route.fetch()
+        route.abort()
+
+    open_creator(page)
+    replace_text(page, join_manifests("---", object_("ConfigMap", "lost"), object_("ConfigMap", "next")))
+    page.route("**/configmaps?fieldManager*", lose_response, times=1)
+    click(page, "Create")
+    expect(page.get_by_role("status").get_by_role("link")).to_have_text(["next"])
+    expect(page.get_by_role("alert")).to_contain_text("lost in default (line 3): the result is unknown")
+    assert cluster.get("configmap/lost")
+
+
+def test_a_second_attempt_creates_what_was_deleted_and_doubles_nothing(page, cluster):
+    generated = "{apiVersion: v1, kind: ConfigMap, metadata: {generateName: once-}}"
+    open_creator(page)
+    for name, summary in (("Wrong", "2 of 3"), ("right", "3 of 3")):
+        replace_text(page, join_manifests("---", object_("ConfigMap", "gone"), generated, object_("ConfigMap", name)))
+        click(page, "Create")
+        expect(page.get_by_role("status")).to_contain_text(summary)
+        assert cluster.get("configmap/gone")
+        cluster.delete("configmap/gone")
+    assert sum(item.metadata.name.startswith("once-") for item in cluster.list("configmaps")) == 1
+
+
+def test_an_upload_keeps_an_earlier_file_of_the_same_name_until_the_user_removes_it(page):
+    open_creator(page)
+    for name in ("from-a", "from-b"):
+        upload(page, {"config.yaml": object_("ConfigMap", name)})
+        expect(get_editor(page)).to_contain_text(name)
+    expect(get_editor(page)).to_contain_text("from-a")
+    click(page, "Remove the earlier config.yaml", "Create")
+    expect(page.get_by_role("status")).to_have_text("Created ConfigMap from-b in default")
+
+
+def test_what_a_controller_writes_after_a_save_is_no_change_and_no_conflict(page, cluster):
+    cluster.apply(build_deployment("saved"))
+    show_screen(page, "object/apps/v1/deployments/default/saved?tab=YAML")
+    for image in ("app:12", "app:123"):
+        append_to_line(page, f"image: {image[:-1]}", image[-1])
+        save(page)
+        expect(page.get_by_label("Why")).to_contain_text(f"1 of 1 pods are ready; {image} runs")
+        expect(page.get_by_role("status")).to_have_text("Saved.")
+    page.get_by_role("link", name="History").click()
+    expect(page.locator(".cm-deletedChunk")).to_have_text(["- image: app:12"])
+
+
+def test_a_double_click_on_review_does_not_save(page, cluster):
+    open_config_map(page, cluster, "double")
+    append_to_line(page, "one", "!")
+    click(page, "Review")
+    expect(page.get_by_role("button", name="Save")).to_be_visible()
+    page.mouse.down(click_count=2)
+    page.mouse.up(click_count=2)
+    click(page, "Back")
+    assert cluster.get("configmap/double").data["file"].startswith("one\n")
+    save(page)
+
+
+@pytest.mark.nightly
+def test_a_draft_belongs_to_the_api_group_of_its_object(page, cluster):
+    cluster.apply(definition("widgets").replace("example.com", "other.example"))
+    cluster.wait("customresourcedefinition/widgets.other.example", "Established")
+    for group in ("example.com", "other.example"):
+        cluster.apply(object_("Widget", "twin", version=f"{group}/v1"), namespace="kube-public")
+    show_screen(page, "object/example.com/v1/widgets/kube-public/twin?tab=YAML")
+    append_to_line(page, "name: twin", " # mine")
+    show_screen(page, "object/other.example/v1/widgets/kube-public/twin?tab=YAML")
+    expect(get_editor(page)).to_contain_text("apiVersion: other.example/v1")
+    expect(get_editor(page)).not_to_contain_text("mine")
+    page.get_by_label("Unsaved text").filter(has_text="widgets.example.com/twin").get_by_text("Discard").click()
+    page.get_by_role("dialog").get_by_role("button", name="Discard").click()
+
+
+@pytest.mark.nightly
+def test_the_editor_follows_the_colour_scheme(page, cluster):
+    open_config_map(page, cluster, "dark")
+    page.emulate_media(color_scheme="dark")
+    expect(page.locator(".cm-editor")).to_have_css("background-color", "rgb(21, 24, 28)")
+    assert list_accessibility_violations(page) == []
+    page.emulate_media(color_scheme="light")
 
 
 def test_a_pasted_manifest_does_not_remove_a_key_that_was_added_since(page, cluster):

@@ -9,7 +9,7 @@ from orchestrator import Cluster
 from tests.diagnostics.parts import join_manifests, object_
 from tests.e2e.browser import launch_chromium, list_accessibility_violations, log_in_as_admin, show_screen
 from tests.e2e.gateway_definitions import definition
-from tests.ui.mistakes import MISTAKES, build_application, build_autoscaler, build_ingress
+from tests.ui.mistakes import MISTAKES, build_application, build_autoscaler, build_deployment, build_ingress
 
 pytestmark = pytest.mark.e2e
 
@@ -119,3 +119,20 @@ def test_a_hundred_workloads_that_share_objects_become_tiles_below_the_problem(p
     page.get_by_label("Search the map").fill("app-77")
     expect(page.get_by_role("group")).to_have_count(1)
     expect(get_card(page, "deployment/app-77")).to_be_visible()
+
+
+@pytest.mark.nightly
+def test_in_one_large_application_the_badge_leads_to_the_broken_link_and_a_search_hides_the_rest(page, cluster):
+    def build_link(number):
+        sources = ", ".join(f"{{configMapRef: {{name: shared-{number + step}}}}}" for step in (0, 1))
+        deployment = build_deployment(f"app-{number}", more="replicas: 0", container=f"envFrom: [{sources}]")
+        return join_manifests(deployment, object_("ConfigMap", f"shared-{number}"))
+
+    show_map(page, cluster, "chain", *map(build_link, range(49)))
+    expect(page.locator(".map-card")).to_have_count(99)
+    page.get_by_label("Search the map").fill("app-17")
+    expect(page.locator(".map-card strong")).to_have_text(["app-17", "shared-17", "shared-18"])
+    page.get_by_role("button", name="1 broken link").click()
+    expect(page.locator(".map-card")).to_have_count(99)
+    expect(get_card(page, "deployment/app-48")).to_be_in_viewport()
+    expect(page.get_by_label("Selected object")).to_contain_text("shared-49")
