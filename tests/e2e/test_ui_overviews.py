@@ -361,7 +361,7 @@ def test_create_names_the_object_that_fails_and_continues_after_a_correction(pag
     expect(page.get_by_role("alert")).to_contain_text("line 3 is indented with a tab")
     manifests = [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}} for name in ("sky", "Sea")]
     submit_manifests(page, yaml.safe_dump_all(manifests))
-    expect(page.get_by_role("alert")).to_contain_text("The ConfigMap at line 6 was not created")
+    expect(page.get_by_role("alert")).to_contain_text("ConfigMap Sea in default (line 6) was not created")
     submit_manifests(page, yaml.safe_dump_all(manifests).replace("Sea", "sea"))
     expect(page.get_by_role("status").get_by_role("link")).to_have_text(["sky", "sea"])
     assert cluster.find("configmap", "sea") is not None
@@ -382,7 +382,7 @@ def test_every_example_of_create_is_accepted(page, cluster):
         page.get_by_label("Example").select_option(kind)
         expect(page.get_by_role("textbox", name="YAML")).to_contain_text(f"kind: {kind}")
         page.get_by_role("button", name="Create").click()
-        expect(page.get_by_role("status")).to_have_text(f"Created {kind} hello")
+        expect(page.get_by_role("status")).to_have_text(f"Created {kind} hello in default")
         assert cluster.find(kind, "hello") is not None
 
 
