@@ -93,7 +93,6 @@ class System(Runtime):
     - ``network`` and ``limits``: how connections to other nodes are made, and their bounds.
     """
 
-    workers: Workers
     running = Runtime.running  # Repeated here so that the API reference lists the property.
 
     def __init__(

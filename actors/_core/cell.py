@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from actors._core.interceptors import Handler, Intercepted
     from actors._core.runtime import Runtime
     from actors._core.task_asks import TaskAsks
+    from actors.actor import Actor
 
 
 class State(Enum):
@@ -70,19 +71,6 @@ class IdleTimer(Protocol):
 
     def touch(self) -> None: ...
     def cancel(self) -> None: ...
-
-
-class Instance(Protocol):
-    """The part of ``Actor`` that lower-level modules use, since they cannot import ``actor``."""
-
-    async def start(self) -> None: ...
-    async def receive(self, message: Any) -> Any: ...
-    async def stop(self, exit: Exit) -> None: ...
-    async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None: ...
-
-    _relays_frames: bool
-
-    def _overrides_hook(self, hook: str) -> bool: ...
 
 
 class ChildManager(Protocol):
@@ -186,7 +174,7 @@ class Cell:
         self.asked = 0  # the correlation ID of the ask that the handler waits for
         self.task_asks: TaskAsks | None = None  # the asks that other tasks made while a handler ran
         # The instance and what it owns, written by the modules that manage them
-        self.actor: Instance | None = None
+        self.actor: Actor | None = None
         self.context: Intercepted  # that of the latest instance, which may have assigned its attribute ``context``
         self.handler: Handler = _receive_without_instance  # the instance's ``receive``, or that of ``become``
         self.receive: Handler = _receive_without_instance  # ``handler`` inside the instance's interceptors
@@ -338,7 +326,7 @@ class Cell:
         """Rule out any further restart."""
         self.stop_ordered = True
 
-    def release_instance(self) -> Instance | None:
+    def release_instance(self) -> Actor | None:
         """Detach and return the instance, after its tasks and children have ended."""
         self._last_kind = self.kind
         actor, self.actor = self.actor, None

@@ -15,7 +15,8 @@ import anyio
 from actors.exit import CANCELLED, Exit
 
 if TYPE_CHECKING:
-    from actors._core.cell import Cell, Instance
+    from actors._core.cell import Cell
+    from actors.actor import Actor
 
 CANCELLED_WAIT_SECONDS = 30.0
 """How long a cancelled task still waits for the call of ``stop``. The limit lets a closing event loop end the task."""
@@ -47,7 +48,7 @@ class HookTask:
 
     task: asyncio.Task[None]
 
-    def __init__(self, cell: Cell, actor: Instance) -> None:
+    def __init__(self, cell: Cell, actor: Actor) -> None:
         self._cell = cell
         self._actor = actor
         self._context = cell.context

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any, Protocol
 from actors.exit import Exit
 
 if TYPE_CHECKING:
-    from actors._core.cell import Cell, Instance
+    from actors._core.cell import Cell
+    from actors.actor import Actor
     from actors.codec import Frame
     from actors.message import Tell
     from actors.timer import Reminder
@@ -94,19 +95,19 @@ class Intercepted:
             handler = partial(interceptor.receive, handler)
         return handler
 
-    def _needs_stop(self, actor: Instance) -> bool:
+    def _needs_stop(self, actor: Actor) -> bool:
         """Whether calling ``stop`` has any effect."""
         if self._interceptors and any(interceptor.needs_stop for interceptor in self._interceptors):
             return True
         return actor._overrides_hook("stop")
 
-    def _call_start(self, actor: Instance) -> Awaitable[None]:
+    def _call_start(self, actor: Actor) -> Awaitable[None]:
         start: Callable[[], Awaitable[None]] = actor.start
         for interceptor in reversed(self._interceptors):
             start = partial(interceptor.start, start)
         return start()
 
-    def _call_stop(self, actor: Instance, exit_: Exit) -> Awaitable[None]:
+    def _call_stop(self, actor: Actor, exit_: Exit) -> Awaitable[None]:
         stop: Callable[[Exit], Awaitable[None]] = actor.stop
         for interceptor in reversed(self._interceptors):
             stop = partial(interceptor.stop, stop)

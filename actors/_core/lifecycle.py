@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 import anyio
 
 from actors._core import current
-from actors._core.cell import Cell, Instance, State
+from actors._core.cell import Cell, State
 from actors._core.hook_task import HookTask
 from actors._core.owned import get_task_name
 from actors._core.slips import describe_hook_error
@@ -55,12 +55,12 @@ async def start(cell: Cell) -> None:
     cell.become_running()
 
 
-def _create_instance(cell: Cell) -> Instance:
+def _create_instance(cell: Cell) -> Actor:
     current.actor.set(cell)
     return cell.system._create_instance(cell)
 
 
-async def _run_start_hook(cell: Cell, actor: Instance) -> None:
+async def _run_start_hook(cell: Cell, actor: Actor) -> None:
     """Run ``start`` in the hook task. Cancelling the caller cancels ``start``."""
     caller, hooks = cell.worker, HookTask(cell, actor)
     cell.hook_task = hooks

@@ -13,7 +13,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine
 from functools import partial
 from threading import get_ident
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any
 
 from actors._core import current
 from actors._core.asks import DOWN, OK, REFUSED, TOO_LARGE, PendingAsks
@@ -37,22 +37,12 @@ from actors.ref import Ref
 from actors.spans import Spans
 
 if TYPE_CHECKING:
-    from actors._core.cell import Cell, Instance
+    from actors._core.cell import Cell
     from actors._core.interceptors import Handler
+    from actors._core.worker import Workers
+    from actors.actor import Actor
 
 Tap = Callable[[Header, Frame], object]
-
-
-class Scheduler(Protocol):
-    """Runs the handlers: ``worker.Workers``."""
-
-    stream_bursts: int
-
-    def schedule(self, cell: Cell) -> None: ...
-    def run(self, cell: Cell) -> bool: ...
-    def count_as_repair(self, task: asyncio.Task[None]) -> None: ...
-    def repair_begins(self) -> None: ...
-    def repair_pauses(self) -> None: ...
 
 
 def add_counts(totals: dict[str, list[Any]], cell: Cell) -> None:
@@ -72,7 +62,7 @@ class Runtime(ABC):
 
     __slots__ = ("__dict__", "__weakref__", "_encoders", "asks", "encode", "envelopes", "spans", "thread")
     """The attributes that every message needs. As slots, they are read without a dict lookup."""
-    workers: Scheduler
+    workers: Workers
 
     def __init__(self, name: str, seed: int | None, tap: Tap | None) -> None:
         self.name = name
@@ -143,7 +133,7 @@ class Runtime(ABC):
         """Create the actor of a key for its first message; None if ``path`` is not below a ``Keyed``."""
 
     @abstractmethod
-    def _create_instance(self, cell: Cell) -> Instance:
+    def _create_instance(self, cell: Cell) -> Actor:
         """Create the next instance of ``cell``'s actor with its interceptors, and store it in ``cell``."""
 
     @abstractmethod

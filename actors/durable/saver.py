@@ -30,7 +30,7 @@ from actors.exit import CRASHED, MOVED, NORMAL, Exit, describe_error
 from actors.log import log
 
 if TYPE_CHECKING:
-    from actors._core.cell import Instance
+    from actors.actor import Actor
     from actors.durable.erasure import Erasure
     from actors.durable.replies import Replies
 
@@ -45,7 +45,7 @@ TOMBSTONE_SECONDS = 20.0
 class StateSaver(Saver):
     """The state of one instance of an actor with ``Durable`` fields."""
 
-    def __init__(self, cell: Cell, actor: Instance, fields: DurableFields) -> None:
+    def __init__(self, cell: Cell, actor: Actor, fields: DurableFields) -> None:
         if (storage := cell.system.find_extension(Storage)) is None:
             raise RuntimeError(f"{type(actor).__qualname__} has durable fields, which need System(store=...)")
         self._cell = cell

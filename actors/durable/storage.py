@@ -4,11 +4,11 @@ import math
 from collections.abc import Callable
 from weakref import WeakValueDictionary
 
-from actors._core.cell import Instance
 from actors._core.extensions import Extension
 from actors._core.lifecycle import wait_until_done
 from actors._core.runtime import Runtime
 from actors._core.shutdown import DURABLE_DRAIN_SECONDS
+from actors.actor import Actor
 from actors.durable.accepted import AcceptedMessages
 from actors.durable.journal import Journal
 from actors.durable.store import Store
@@ -27,7 +27,7 @@ class Storage(Extension):
         """In a worker process, for each placed actor by its path: the key of its state in the parent's store."""
         self.placed_keys: set[str] = set()
         """The paths of those whose stand-ins belong to a ``Keyed``."""
-        self.topics: WeakValueDictionary[str, Instance] = WeakValueDictionary()
+        self.topics: WeakValueDictionary[str, Actor] = WeakValueDictionary()
         """The topics that have loaded their stored subscriptions, by path."""
         self.lease_seconds = math.inf
         self.answer_call: Callable[[str, str], object] | None = None

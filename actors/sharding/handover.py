@@ -14,10 +14,11 @@ from collections.abc import Callable, Iterable
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from actors._core.cell import Cell, Instance, State
+from actors._core.cell import Cell, State
 from actors._core.drain import POLL_SECONDS, has_work, walk_subtree
 from actors._core.extensions import Extension
 from actors._core.keyed import KeyedRestartManager
+from actors.actor import Actor
 from actors.log import log
 from actors.remoting.sharing import get_keyed_path
 from actors.sharding.draining import DrainingKey
@@ -41,7 +42,7 @@ class Handover(Extension):
         self._claims = claims
         self._system = remoting.system
         self._clock = remoting.clock
-        self._finishing: dict[Cell, tuple[Instance | None, float]] = {}  # the paused instance, and when it must end
+        self._finishing: dict[Cell, tuple[Actor | None, float]] = {}  # the paused instance, and when it must end
         self._draining: dict[Cell, DrainingKey] = {}
         self._stop_deadline = 0.0
 

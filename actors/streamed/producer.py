@@ -7,9 +7,10 @@ from typing import Any
 from weakref import WeakValueDictionary
 
 from actors._core.asks import OK
-from actors._core.cell import Cell, Instance
+from actors._core.cell import Cell
 from actors._core.interceptors import Saver
 from actors._core.owned import ELSEWHERE, Later
+from actors.actor import Actor
 from actors.call import PLAIN, read_call
 from actors.errors import UNHANDLED, Refused
 from actors.log import log
@@ -19,7 +20,7 @@ TURN_SECONDS = 0.001
 """After this time, an iterator that never awaits lets the event loop send its items and run other actors."""
 CONGESTION_SECONDS = 0.01
 
-_warned_instances = WeakValueDictionary[int, Instance]()
+_warned_instances = WeakValueDictionary[int, Actor]()
 
 
 async def receive_streamed(cell: Cell, message: Any) -> Any:
