@@ -402,3 +402,10 @@ async def test_the_alias_of_the_temporary_directory_ends_with_the_pod(machine):
     assert await asyncio.to_thread(os.path.islink, alias)
     await machine.kit.runtime.remove_pod(UID)
     assert not await asyncio.to_thread(os.path.lexists, alias)
+
+
+@with_namespaces
+@pytest.mark.parametrize("pod", [{}, BY_DEFAULT], ids=["standard", "strict"])
+async def test_a_pod_runs_programs_from_its_own_directories(machine, pod):
+    script = "for d in /run /dev/shm .; do cp /bin/echo $d/echo && $d/echo $d; done"
+    assert await machine.run_script(await machine.start_pod(pod=pod), script) == "/run\n/dev/shm\n.\n"

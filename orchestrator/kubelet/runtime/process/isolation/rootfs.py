@@ -107,7 +107,7 @@ class RootBuilder:
 
     def mount(self, target: str, kind: str, options: str = "") -> None:
         descriptor = open_beneath(self._root, target, DIRECTORY)
-        flags = MS_NOSUID | MS_NOEXEC | (0 if kind == "devpts" else MS_NODEV)
+        flags = MS_NOSUID | (0 if kind == "tmpfs" else MS_NOEXEC) | (0 if kind == "devpts" else MS_NODEV)
         syscalls.mount_filesystem(kind, f"/proc/self/fd/{descriptor}", flags, options)
         os.close(descriptor)
 
