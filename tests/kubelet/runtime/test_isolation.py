@@ -409,3 +409,12 @@ async def test_the_alias_of_the_temporary_directory_ends_with_the_pod(machine):
 async def test_a_pod_runs_programs_from_its_own_directories(machine, pod):
     script = "for d in /run /dev/shm .; do cp /bin/echo $d/echo && $d/echo $d; done"
     assert await machine.run_script(await machine.start_pod(pod=pod), script) == "/run\n/dev/shm\n.\n"
+
+
+@pytest.mark.parametrize("means", [NAMESPACES, LANDLOCK, OLDER_LANDLOCK])
+@pytest.mark.parametrize("pod", [{}, BY_DEFAULT], ids=["standard", "strict"])
+async def test_a_pod_moves_and_links_files_between_folders_of_its_volume(machine, pod):
+    container_id = await machine.start_pod(pod=pod, mounts=(Mount(str(machine.create_volume("volume")), "/data"),))
+    rename = """/usr/bin/python3 -c 'import os; os.rename("new/a", "done/a")'"""
+    script = f"cd data; mkdir new done; touch new/a new/b; {rename}; ln new/b done/b; ls done"
+    assert await machine.run_script(container_id, script) == "a\nb\n"

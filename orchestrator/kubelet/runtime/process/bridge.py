@@ -40,7 +40,7 @@ UNPRIVILEGED_PORT_START = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
 IFF_UP = 1
 IFA_F_NODAD = 2
 """IFA_F_NODAD: the address is usable at once, without the second that duplicate address detection takes."""
-REQUIRED_PROGRAMS = ("unshare", "mount", "sh")
+REQUIRED_PROGRAMS = ("unshare", "nsenter", "mount", "sh")
 """The required commands; all are in essential packages of Debian."""
 ENTER_SCRIPT = (
     'if [ -n "$1" ]; then echo "$1" >/proc/sys/kernel/hostname || exit 1; '

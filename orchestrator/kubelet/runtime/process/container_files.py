@@ -5,6 +5,7 @@ Paths in a container may lead into volumes, whose content the pod controls, so n
 
 import os
 import secrets
+import subprocess
 import tempfile
 from collections.abc import Sequence
 from contextlib import suppress
@@ -18,6 +19,25 @@ from orchestrator.kubelet.volumes.atomic import preserve_generation_path
 
 TEMPORARY_ALIAS = "tmp.alias"
 """A link in a container's directory that records the result of ``create_temporary_alias``."""
+MOUNT_SCRIPT = """
+if [ ! -e /run/podium/own ]; then
+    mkdir -p /run/podium
+    mount -t tmpfs -o mode=755 podium /run/podium
+    : >/run/podium/own
+fi
+seen=$1; mkdir "$seen"; mount --bind "$2" "$seen"; shift 2
+while [ $# -gt 0 ]; do
+    if [ "$(readlink -m "$seen$2")" != "$seen$2" ]; then echo "a symbolic link is in the way of $2" >&2; exit 1; fi
+    if [ -d "$1" ]; then mkdir -p "$seen$2"; else mkdir -p "$(dirname "$seen$2")"; [ -e "$seen$2" ] || : >"$seen$2"; fi
+    mount --bind "$1" "$seen$2"
+    shift 2
+done
+"""
+"""The script that mounts the files of a container at a path that any user can access. Arguments: the place below
+``/run/podium``, the container's directory, and for each volume its source and the path in the container.
+
+The script serves pods that have a network and a mount namespace, but no root directories of their own.
+"""
 
 
 def normalize_container_path(path: str) -> str:
@@ -51,7 +71,7 @@ def locate_container_path(root: Path, mounts: Sequence[Mount], path: str) -> str
 
 
 def create_container_folder(folder: Path, config: ContainerConfig, *, mounted: bool) -> None:
-    """Create a container's directory. Volumes become symbolic links unless they are ``mounted`` by the shim.
+    """Create a container's directory. Volumes become symbolic links unless they are ``mounted``.
 
     ``folder`` has no symbolic links, and ``config.mounts`` is normalized.
     """
@@ -74,6 +94,17 @@ def create_container_folder(folder: Path, config: ContainerConfig, *, mounted: b
     if Path(message_path).is_relative_to(root):
         os.close(open_beneath("/", message_path, FILE))
         os.chmod(message_path, 0o666)
+
+
+def mount_in_pod(shim_pid: int, arguments: Sequence[str]) -> None:
+    """Run ``MOUNT_SCRIPT`` in the shim's mount namespace, because Landlock keeps the shim itself from mounting.
+
+    Raises ``OSError``.
+    """
+    command = ["nsenter", f"--target={shim_pid}", "--mount", "sh", "-ec", MOUNT_SCRIPT, "sh", *arguments]
+    result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
+    if result.returncode:
+        raise OSError(f"its volumes cannot be mounted: {result.stderr.strip()}")
 
 
 def create_temporary_alias(folder: Path) -> Path:

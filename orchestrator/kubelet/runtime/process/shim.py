@@ -377,7 +377,7 @@ def confine_pod(options: tuple[str, ...]) -> None:
     if "mount" in options:
         enter_pod_namespaces(os.getcwd(), own_ipc="ipc" in options)
     if scopes := [name for name in options if name in SCOPES]:
-        restrict_scopes(scopes)
+        restrict_scopes(scopes, may_mount="mount" in options)
 
 
 def main(folder: str, *options: str) -> None:

@@ -49,25 +49,6 @@ MAX_LAST_READS = 64
 """The most reads of a stream after the exit of its program. A background process of an exec may write for ever."""
 MARSHAL_VERSION = 2
 START_FAILED = 128
-MOUNT_SCRIPT = """
-if [ ! -e /run/podium/own ]; then
-    mkdir -p /run/podium
-    mount -t tmpfs -o mode=755 podium /run/podium
-    : >/run/podium/own
-fi
-seen=$1; mkdir "$seen"; mount --bind "$2" "$seen"; shift 2
-while [ $# -gt 0 ]; do
-    if [ "$(readlink -m "$seen$2")" != "$seen$2" ]; then echo "a symbolic link is in the way of $2" >&2; exit 1; fi
-    if [ -d "$1" ]; then mkdir -p "$seen$2"; else mkdir -p "$(dirname "$seen$2")"; [ -e "$seen$2" ] || : >"$seen$2"; fi
-    mount --bind "$1" "$seen$2"
-    shift 2
-done
-"""
-"""The script that mounts the files of a container at a path that any user can access. Arguments: the place below
-``/run/podium``, the container's directory, and for each volume its source and the path in the container.
-
-The script serves pods that have a network and a mount namespace, but no root directories of their own.
-"""
 
 
 def read_log_tail(log: LogWriter) -> bytes:
@@ -167,7 +148,6 @@ class ShimProcess:
             if cgroup := (self.container or self).memory.cgroup:
                 cgroup.enter()
             os.umask(0o022)
-            self.mount_volumes()
             self.confine()
             drop_privileges(self.spec.get("dropped") or (), bool(self.spec.get("no_new_privileges")))
             self.change_user()
@@ -195,11 +175,6 @@ class ShimProcess:
         if self.spec.get("hidden_program") != self.spec["argv"][0]:
             return ""
         return "; a pod does not see your files, so name the program in the setting images, or mount a hostPath"
-
-    def mount_volumes(self) -> None:
-        arguments = self.spec.get("mounts")
-        if arguments and os.spawnvp(os.P_WAIT, "sh", ["sh", "-ec", MOUNT_SCRIPT, "sh", *arguments]):
-            raise OSError("its volumes cannot be mounted")
 
     def confine(self) -> None:
         if self.namespaces is not None:

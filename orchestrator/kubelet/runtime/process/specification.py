@@ -11,13 +11,14 @@ from orchestrator.kubelet.runtime.process.container_files import (
     create_container_folder,
     create_temporary_alias,
     locate_container_path,
+    mount_in_pod,
     normalize_container_path,
     normalize_mounts,
 )
 from orchestrator.kubelet.runtime.process.host_ports import is_served_directly
 from orchestrator.kubelet.runtime.process.images import Program
 from orchestrator.kubelet.runtime.process.isolation.policy import IsolationPolicy
-from orchestrator.kubelet.runtime.process.pod_files import StoredPod
+from orchestrator.kubelet.runtime.process.pod_files import StoredPod, shim_pid
 from orchestrator.kubelet.runtime.runtime import ContainerConfig
 
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -50,7 +51,9 @@ def prepare_container(
     create_container_folder(folder, config, mounted=mounted)
     files = folder / "root"
     root = PUBLIC_MOUNT_ROOT / folder.name if mounted else files
-    volume_paths = [path for mount in config.mounts for path in (mount.source, mount.target)]
+    if mounted_by_script:
+        volume_paths = [path for mount in config.mounts for path in (mount.source, mount.target)]
+        mount_in_pod(shim_pid(folder.parent), [str(root), str(files), *volume_paths])
     # Landlock cannot give a container a /tmp of its own.
     has_own_temporary_folder = kernel.confines_pods and not mounted
     temporary_folder = {"TMPDIR": str(create_temporary_alias(folder))} if has_own_temporary_folder else {}
@@ -65,7 +68,6 @@ def prepare_container(
         "env": env,
         "cwd": f"{root}{normalize_container_path(config.working_dir)}".removesuffix("/"),
         "log": str(folder / "log"),
-        "mounts": [str(root), str(files), *volume_paths] if mounted_by_script else [],
         "message_path": locate_container_path(files, config.mounts, config.termination_message_path),
         "pod_address": "" if own_network or pod.config.host_network else pod.sandbox.ip,
         "public_ports": [(port.protocol, port.port) for port in pod.config.ports if is_served_directly(port)],

@@ -15,6 +15,7 @@ MIN_ABI = 3
 """The version of Linux 6.2. Earlier versions cannot keep a process from truncating files."""
 SCOPES_ABI, RESOLVE_UNIX_ABI = 6, 9
 EXECUTE, WRITE_FILE, READ_FILE, READ_DIR, TRUNCATE, RESOLVE_UNIX = 1, 1 << 1, 1 << 2, 1 << 3, 1 << 14, 1 << 16
+REFER = 1 << 13
 MAKE_DEVICES = 1 << 6 | 1 << 11
 ALL_OF_MIN_ABI = (1 << 15) - 1
 FILE_RIGHTS = EXECUTE | WRITE_FILE | READ_FILE | TRUNCATE | RESOLVE_UNIX
@@ -33,9 +34,16 @@ def read_abi_version() -> int:
     return version if version >= MIN_ABI else 0
 
 
-def restrict_scopes(names: list[str]) -> None:
-    """Keep this process and its descendants from reaching other processes by the means that ``SCOPES`` names."""
-    _enforce_ruleset(_create_ruleset(0, sum(SCOPES[name] for name in names)))
+def restrict_scopes(names: list[str], *, may_mount: bool) -> None:
+    """Keep this process and its descendants from reaching other processes by the means that ``SCOPES`` names.
+
+    Once any ruleset restricts files, each ruleset must grant moves between folders. A ruleset that does so forbids
+    mounts, so a process that ``may_mount`` cannot use ``restrict_files`` later.
+    """
+    ruleset = _create_ruleset(0 if may_mount else REFER, sum(SCOPES[name] for name in names))
+    if not may_mount:
+        _add_rule(ruleset, os.open("/", os.O_PATH), REFER)
+    _enforce_ruleset(ruleset)
 
 
 def restrict_files(rules: list[tuple[str, bool]], abi: int) -> None:
@@ -53,9 +61,14 @@ def restrict_files(rules: list[tuple[str, bool]], abi: int) -> None:
         rights = handled_rights & ~MAKE_DEVICES if writable else READ_RIGHTS
         if not stat.S_ISDIR(os.fstat(descriptor).st_mode):
             rights &= FILE_RIGHTS
-        call_kernel("landlock_add_rule", ruleset, RULE_PATH_BENEATH, struct.pack("=Qi", rights, descriptor), 0)
-        os.close(descriptor)
+        _add_rule(ruleset, descriptor, rights)
     _enforce_ruleset(ruleset)
+
+
+def _add_rule(ruleset: int, descriptor: int, rights: int) -> None:
+    """Grant ``rights`` below ``descriptor``, and close it."""
+    call_kernel("landlock_add_rule", ruleset, RULE_PATH_BENEATH, struct.pack("=Qi", rights, descriptor), 0)
+    os.close(descriptor)
 
 
 def _create_ruleset(handled_rights: int, scopes: int) -> int:
