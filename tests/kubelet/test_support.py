@@ -11,7 +11,7 @@ from orchestrator.kubelet.runtime.cri.support import SUPPORT as CRI
 from orchestrator.kubelet.runtime.docker.support import SUPPORT as DOCKER
 from orchestrator.kubelet.runtime.docker.support import supports_cdi
 from orchestrator.kubelet.runtime.process.support import SUPPORT as PROCESS
-from orchestrator.kubelet.runtime.process.support import SUPPORT_WITHOUT_NETWORK
+from orchestrator.kubelet.runtime.process.support import SUPPORT_WITHOUT_NETWORK, select_support
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from orchestrator.kubelet.support import (
     CONTAINER_GROUPS,
@@ -118,10 +118,11 @@ def test_values_that_ask_for_nothing_are_fine(fields: dict[str, Any]) -> None:
         assert unsupported_fields(spec(**fields), support) == unenforced_fields(spec(**fields), support) == []
 
 
-def test_restrictions_that_processes_evade_are_reported() -> None:
-    [problem] = unenforced_fields(spec({"readOnlyRootFilesystem": True}), PROCESS)
+def test_a_read_only_root_is_refused_only_where_processes_cannot_be_confined() -> None:
+    pod, confined = spec({"readOnlyRootFilesystem": True}), select_support(own_network=False, confined=True)
+    [problem] = unsupported_fields(pod, PROCESS)
     assert problem.startswith("spec.containers.securityContext.readOnlyRootFilesystem: ")
-    assert unenforced_fields(spec({"readOnlyRootFilesystem": True}), DOCKER) == []
+    assert unsupported_fields(pod, confined) == unenforced_fields(pod, confined) == []
 
 
 @pytest.mark.parametrize("field", ["seccompProfile", "appArmorProfile"])

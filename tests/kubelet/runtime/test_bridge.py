@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
 from orchestrator.kubelet.runtime.process.images import ImagePrograms
 from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
@@ -98,9 +99,8 @@ async def test_a_link_in_a_volume_leads_no_mount_elsewhere(kit: RuntimeKit, tmp_
     container = ContainerConfig(
         "c", 0, "podium/sh", "", command=("sh", "-c", "id"), mounts=mounts, user=1234, uses_podium_root=True
     )
-    container_id = await kit.runtime.create_container(UID, container)
-    await kit.runtime.start_container(container_id)
-    assert (await wait_for_state(kit, container_id, RunState.EXITED)).exit_code == 128
+    with pytest.raises(RuntimeFailure, match="a symbolic link is in the way of /data/link"):
+        await kit.runtime.create_container(UID, container)
     assert not (tmp_path / "secret").exists()
 
 

@@ -418,3 +418,24 @@ async def test_a_pod_moves_and_links_files_between_folders_of_its_volume(machine
     rename = """/usr/bin/python3 -c 'import os; os.rename("new/a", "done/a")'"""
     script = f"cd data; mkdir new done; touch new/a new/b; {rename}; ln new/b done/b; ls done"
     assert await machine.run_script(container_id, script) == "a\nb\n"
+
+
+@with_any_means
+@pytest.mark.parametrize("pod", [{}, BY_DEFAULT], ids=["standard", "strict"])
+async def test_a_read_only_root_leaves_only_volumes_and_the_termination_message_writable(machine, pod):
+    mounts = (Mount(str(machine.create_volume("volume")), "/run/app"),)
+    container_id = await machine.start_pod(pod=pod, mounts=mounts, read_only_root=True)
+    folders = f"/ /tmp /var/tmp /run /etc $TMPDIR $HOME {machine.home} {machine.data_dir} run/app"
+    script = f"for d in {folders}; do touch $d/written && rm $d/written && echo $d; done"
+    assert await machine.run_script(container_id, script) == "run/app\n"
+    assert await machine.run_script(container_id, "echo bye >dev/termination-log; cat dev/termination-log") == "bye\n"
+
+
+@with_namespaces
+@pytest.mark.parametrize("pod", [{}, BY_DEFAULT], ids=["standard", "strict"])
+async def test_volumes_at_the_temporary_folders_stay_writable_in_a_read_only_root(machine, pod):
+    targets = ("/tmp", "/var/run/app", "/var/cache/app")
+    mounts = tuple(Mount(str(machine.create_volume(f"volume{index}")), path) for index, path in enumerate(targets))
+    container_id = await machine.start_pod(pod=pod, mounts=mounts, read_only_root=True)
+    script = f"for d in {' '.join(targets)} /dev/shm /var/cache; do touch $d/written && echo $d; done"
+    assert (await machine.run_script(container_id, script)).split() == [*targets, "/dev/shm"]

@@ -25,7 +25,7 @@ if [ ! -e /run/podium/own ]; then
     mount -t tmpfs -o mode=755 podium /run/podium
     : >/run/podium/own
 fi
-seen=$1; mkdir "$seen"; mount --bind "$2" "$seen"; shift 2
+seen=$1; mkdir -p "$seen"; mount --bind "$2" "$seen"; shift 2
 while [ $# -gt 0 ]; do
     if [ "$(readlink -m "$seen$2")" != "$seen$2" ]; then echo "a symbolic link is in the way of $2" >&2; exit 1; fi
     if [ -d "$1" ]; then mkdir -p "$seen$2"; else mkdir -p "$(dirname "$seen$2")"; [ -e "$seen$2" ] || : >"$seen$2"; fi

@@ -4,7 +4,8 @@ import msgspec
 
 from orchestrator.kubelet.support import CLAIM_FIELDS, RuntimeSupport
 
-SHARED_FILES = "a process can always write to its own directory"
+NOT_CONFINED = "the kernel offers neither namespaces nor Landlock"
+READ_ONLY_ROOT = "containers.securityContext.readOnlyRootFilesystem"
 PLAIN_VOLUMES = "volumes are plain bind mounts or symbolic links"
 READ_ONLY_FIELDS = ("containers.volumeMounts.readOnly", "containers.volumeMounts.recursiveReadOnly")
 NO_PROFILES = "security profiles are not applied to processes"
@@ -38,6 +39,7 @@ SUPPORT = RuntimeSupport(
         "securityContext.seccompProfile.localhostProfile": NO_PROFILES,
         "containers.securityContext.appArmorProfile": NO_PROFILES,
         "containers.securityContext.seccompProfile.localhostProfile": NO_PROFILES,
+        READ_ONLY_ROOT: NOT_CONFINED,
         "containers.volumeDevices": "block volumes are not mapped for processes",
         "containers.volumeMounts.bindMountOptions": PLAIN_VOLUMES,
         "containers.volumeMounts.mountPropagation": PLAIN_VOLUMES,
@@ -49,10 +51,9 @@ SUPPORT = RuntimeSupport(
         "securityContext.seccompProfile.type": NO_PROFILES,
         "containers.resources.limits.cpu": "the CPU time of processes is not limited",
         "containers.resources.limits.ephemeral-storage": "only files below the working directory count",
-        "containers.securityContext.readOnlyRootFilesystem": SHARED_FILES,
         "containers.securityContext.seLinuxOptions": NO_PROFILES,
         "containers.securityContext.seccompProfile.type": NO_PROFILES,
-        **dict.fromkeys(READ_ONLY_FIELDS, "the kernel offers neither namespaces nor Landlock"),
+        **dict.fromkeys(READ_ONLY_FIELDS, NOT_CONFINED),
     },
 )
 
@@ -71,5 +72,6 @@ def select_support(*, own_network: bool, confined: bool) -> RuntimeSupport:
     support = SUPPORT if own_network else SUPPORT_WITHOUT_NETWORK
     if not confined:
         return support
+    support = support.lift_refusals([READ_ONLY_ROOT])
     unenforced = {path: reason for path, reason in support.unenforced.items() if path not in READ_ONLY_FIELDS}
     return msgspec.structs.replace(support, supported=(*support.supported, *READ_ONLY_FIELDS), unenforced=unenforced)

@@ -75,6 +75,10 @@ class MountPathPlanner:
                     seals.append(("seal", str(folder), {}))
         return steps + seals
 
+    def is_in_volume(self, path: Path) -> bool:
+        """Whether a volume provides this path of the container. Call it after ``plan``."""
+        return self._find_position(path) >= self._first_volume
+
     def _add_volume(self, volume: Mount) -> None:
         target = self._resolve_links(Path(volume.target))
         self._check_target(volume, target)

@@ -86,7 +86,8 @@ class ContainerNamespaces:
             self.descriptors["user"] = os.open(f"/proc/{pid}/ns/user", os.O_RDONLY)
 
     def _create_mount_namespace(self, plan: dict[str, Any]) -> None:
-        with _Helper(lambda: enter_new_root(plan["staging"], plan["steps"], self.descriptors.get("user"))) as pid:
+        user, read_only = self.descriptors.get("user"), plan.get("read_only", [])
+        with _Helper(lambda: enter_new_root(plan["staging"], plan["steps"], user, read_only)) as pid:
             self.descriptors["mount"] = os.open(f"/proc/{pid}/ns/mnt", os.O_RDONLY)
             self.descriptors["terminals"] = os.open(f"/proc/{pid}/root/dev/pts", os.O_PATH)
 

@@ -29,6 +29,7 @@ from orchestrator.kubelet.runtime.process.isolation.view import (
     ContainerView,
     list_closed_paths,
     list_home_folders,
+    list_own_folders,
     list_private_files,
     plan_landlock_rules,
     plan_mounts,
@@ -100,7 +101,9 @@ class IsolationPolicy(msgspec.Struct, frozen=True):
         if strict:
             steps.append(("seal", "/", {}))
         id_map = format_id_map((container.user, container.group, *container.supplemental_groups)) if maps_ids else ""
-        plan = {"staging": str(view.folder / "mnt"), "steps": steps, "id_map": id_map}
+        plan: dict[str, Any] = {"staging": str(view.folder / "mnt"), "steps": steps, "id_map": id_map}
+        if view.read_only_root:
+            plan["read_only"] = [str(path) for path in list_own_folders(view) if not planner.is_in_volume(path)]
         warnings = [*_accept_misplaced_volumes(container, planner.misplaced), *planner.warnings]
         return {"namespaces": plan, "warnings": warnings}
 
@@ -147,6 +150,8 @@ class IsolationPolicy(msgspec.Struct, frozen=True):
             volumes=container.mounts,
             devices=tuple(device.source for device in container.devices),
             etc_files={file.name: file for file in etc_files if has_own_network and os.path.getsize(file)},
+            read_only_root=container.read_only_root,
+            message_path=container.termination_message_path,
         )
 
 

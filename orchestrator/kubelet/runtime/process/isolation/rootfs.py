@@ -14,6 +14,7 @@ from orchestrator.kubelet.runtime.process.isolation.syscalls import MS_NODEV, MS
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Iterable
     from typing import Any
 
     Step = tuple[str, str, dict[str, Any]]
@@ -28,8 +29,11 @@ def mount_tmpfs(target: str, mode: int) -> None:
     syscalls.mount_filesystem("tmpfs", target, MS_NOSUID | MS_NODEV, f"mode={mode:o},size={TMPFS_SIZE}")
 
 
-def enter_new_root(staging: str, steps: list[Step], user_namespace: int | None) -> None:
-    """Move this process into a new mount namespace whose root is built at the empty directory ``staging``."""
+def enter_new_root(staging: str, steps: list[Step], user_namespace: int | None, read_only: Iterable[str] = ()) -> None:
+    """Move this process into a new mount namespace whose root is built at the empty directory ``staging``.
+
+    The mounts at the paths ``read_only`` are sealed last. A path that is no mount point is passed over.
+    """
     call_kernel("unshare", syscalls.CLONE_NEWNS)
     os.umask(0o022)
     mount_tmpfs(staging, 0o755)
@@ -41,6 +45,12 @@ def enter_new_root(staging: str, steps: list[Step], user_namespace: int | None) 
             getattr(builder, operation)(target, **arguments)
         except OSError as error:
             raise OSError(f"{target} cannot be mounted: {error.strerror}") from error
+    for target in read_only:
+        try:
+            builder.seal(target)
+        except OSError as error:
+            if not isinstance(error, MISSING_PATH_ERRORS) and error.errno not in (errno.EINVAL, errno.ELOOP):
+                raise
     syscalls.set_propagation(staging, syscalls.MS_PRIVATE)
     os.chdir(staging)
     call_kernel("pivot_root", b".", b".")

@@ -59,6 +59,14 @@ class ContainerView(msgspec.Struct, frozen=True, kw_only=True):
     """The pod's own files that replace files in ``/etc``, by name."""
     closed: frozenset[Path] = frozenset()
     """The paths of the machine whose modes would keep the container's mapped IDs from its ``program_files``."""
+    read_only_root: bool = False
+    message_path: str = TERMINATION_LOG
+    """The file for the termination message, which stays writable with ``read_only_root``."""
+
+    @property
+    def protects_machine(self) -> bool:
+        """Whether the machine's files are read-only."""
+        return self.strict or self.read_only_root
 
     def list_machine_folders(self) -> list[Path]:
         """The entries of the machine's ``/`` that the container sees."""
@@ -112,13 +120,21 @@ def plan_mounts(view: ContainerView) -> list[Step]:
     steps += [("hide", str(path), {}) for path in sorted(view.hidden | view.closed)]
     for path in view.list_extra_program_files():
         source = path.resolve()
-        steps.append(plan_bind(source, path, read_only=view.strict, map_ids=True, optional=True))
+        steps.append(plan_bind(source, path, read_only=view.protects_machine, map_ids=True, optional=True))
         covered = (hidden for hidden in sorted(view.hidden) if hidden.is_relative_to(source))
         steps += [("hide", str(path / hidden.relative_to(source)), {}) for hidden in covered]
     steps.append(plan_bind(view.folder / "root", view.root, map_ids=True))
+    if view.read_only_root:
+        message_file = f"{view.folder}/root{view.message_path}"
+        steps.append(plan_bind(message_file, f"{view.root}{view.message_path}", map_ids=True, optional=True))
     for volume in view.volumes:
         steps.append(plan_bind(volume.source, f"{view.root}{volume.target}", read_only=volume.read_only, map_ids=True))
     return steps
+
+
+def list_own_folders(view: ContainerView) -> list[Path]:
+    """The mounts that belong to the container's root file system, and that are writable while it is built."""
+    return [ROOT, view.root, *sorted(view.hidden | view.closed), *map(Path, ("/run", *TEMPORARY_FOLDERS))]
 
 
 def _plan_machine_folders(view: ContainerView) -> Iterator[Step]:
@@ -126,7 +142,9 @@ def _plan_machine_folders(view: ContainerView) -> Iterator[Step]:
         if folder.name == "etc" and (view.strict or view.etc_files):
             yield from _plan_etc(view)
         else:
-            yield _mirror_entry(folder, read_only=view.strict or (folder.name == "sys" and not view.privileged))
+            yield _mirror_entry(
+                folder, read_only=not view.privileged if folder.name == "sys" else view.protects_machine
+            )
     if not RESOLV_CONF.resolve().is_relative_to("/etc") and not (view.strict or view.etc_files):
         yield plan_bind(_find_resolver_source(), _find_resolver_source(), read_only=True, optional=True)
 
@@ -147,9 +165,9 @@ def _plan_etc(view: ContainerView) -> Iterator[Step]:
     replacements = {RESOLV_CONF.name: RESOLV_CONF.resolve(), **view.etc_files}
     for entry in sorted(RESOLV_CONF.parent.iterdir()):
         if entry.name not in replacements:
-            yield _mirror_entry(entry, read_only=view.strict)
+            yield _mirror_entry(entry, read_only=view.protects_machine)
     for name, source in replacements.items():
-        yield plan_bind(source, f"/etc/{name}", read_only=view.strict, optional=True)
+        yield plan_bind(source, f"/etc/{name}", read_only=view.protects_machine, optional=True)
 
 
 def _find_resolver_source() -> Path:
@@ -190,15 +208,15 @@ def plan_bind(source: Path | str, target: Path | str, **options: bool) -> Step:
 def plan_landlock_rules(view: ContainerView) -> list[tuple[str, bool]]:
     """The paths that a container may use, each with whether it is writable."""
     machine_paths = [*view.list_machine_folders(), *view.list_extra_program_files(), Path("/proc")]
-    if not view.strict:
-        machine_paths.append(Path("/dev"))
     real_paths = sorted({path.resolve() for path in machine_paths} - view.hidden)
-    rules = [(str(path), not view.strict) for real_path in real_paths for path in _exclude(real_path, view.hidden)]
-    own_paths = (f"{view.folder}/root", f"{view.folder}/tmp", *DEVICES, *view.devices)
+    paths = [path for real_path in real_paths for path in _exclude(real_path, view.hidden)]
     return [
-        *rules,
+        *((str(path), not view.protects_machine) for path in paths),
+        *((str(path), True) for path in (() if view.strict else _exclude(Path("/dev"), view.hidden))),
+        *((str(view.folder / name), not view.read_only_root) for name in ("root", "tmp")),
         (str(_find_resolver_source()), False),
-        *((os.path.realpath(path), True) for path in own_paths),
+        (f"{view.folder}/root{view.message_path}", True),
+        *((os.path.realpath(path), True) for path in (*DEVICES, *view.devices)),
         *((volume.source, not volume.read_only) for volume in view.volumes),
     ]
 
