@@ -14,6 +14,7 @@ from orchestrator.cluster.owner_labels import (
     CRI_DIRECTORY,
     NETWORK_DIRECTORY,
     PODMAN_MARKER,
+    SWITCH_DIRECTORY,
     compute_owner_hash,
 )
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -67,15 +68,17 @@ async def _end_processes(directory: Path) -> None:
 
 
 async def release_network(directory: Path) -> None:
-    """Remove a cluster's bridge, its routes and its firewall rules. Raises ``OSError``."""
+    """Remove a cluster's bridge or switch, its routes and its firewall rules. Raises ``OSError``."""
     from orchestrator.cluster.network.monitor import remove_pod_route
     from orchestrator.cluster.network.node_addresses import NodeAddresses
     from orchestrator.cluster.network.pod_rules import remove_service_input_rules
+    from orchestrator.cluster.network.switch.network import end_switch
     from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
     from orchestrator.machine_network.usage import has_interface
     from orchestrator.network.proxy.addresses import RoutedAddresses
     from orchestrator.network.routes.kernel import KernelRoutes
 
+    await asyncio.to_thread(end_switch, directory / SWITCH_DIRECTORY)
     bridge = BridgeNetwork(str(directory))
     if has_interface(bridge.name):
         await bridge.release(keep=False)

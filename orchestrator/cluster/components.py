@@ -170,6 +170,7 @@ class ComponentFactory:
             self.network.contained.setup.ends_with_process = not self.is_daemon
         network = await self.network.prepare(self.system, ranges.node_ranges if ranges else ())
         pods = await self.nodes.prepare(self.config.pod_cidr)
+        self.network.hook_process_pods(pods)
         self.network.check_pod_access(pods.runtime, is_embedded=not self.is_daemon)
         if opens_ports:
             from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts

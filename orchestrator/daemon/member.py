@@ -33,7 +33,7 @@ from orchestrator.cluster.members.state_file import (
     update_member_state,
     write_member_state,
 )
-from orchestrator.cluster.network.service_range import uses_network_container
+from orchestrator.cluster.network.service_range import read_stored_ranges, uses_network_container
 from orchestrator.daemon.datadir import has_lost_log
 from orchestrator.daemon.restarts import AddressWatcher, RunControl
 from orchestrator.daemon.setting_changes import SettingChangeError
@@ -142,6 +142,7 @@ def build_daemon_setup(
             service_cidr=config.service_cidr,
             pods=None if config.member else config.pod_ipv4,  # A member's group replaces a range that is taken.
             may_leave_loopback=uses_network_container(config),
+            is_chosen=read_stored_ranges(config.data_dir) == [config.service_cidr] and not config.member,
         )
     }
     if config.store:

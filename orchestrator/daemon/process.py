@@ -28,7 +28,9 @@ from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.cluster.host.ports import open_listener
 from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.cluster.network.exposure import resolve_host_port_exposure
-from orchestrator.cluster.network.service_range import RangeArbiter, assign_service_range
+from orchestrator.cluster.network.service_range import RangeArbiter, assign_service_range, has_process_range
+from orchestrator.cluster.network.switch.choice import choose_process_network, explain_shared_network
+from orchestrator.daemon.datadir import has_kept_pods, read_process_id
 from orchestrator.daemon.api_port import choose_port, save_port
 from orchestrator.daemon.datadir import (
     STOPPING,
@@ -138,8 +140,12 @@ def _run_until_stopped(
 def _resolve_config(config: ClusterConfig) -> ClusterConfig:
     """Return ``config`` with the member and the Service range of its data directory. Raises ``StartError``."""
     assert config.data_dir is not None
-    neighbours = partial(list_other_data_dirs, config.data_dir)
-    config = assign_service_range(resolve_member_config(config), is_available=RangeArbiter(neighbours).reserve)
+    data_dir, configured = config.data_dir, resolve_member_config(config)
+    reserve = RangeArbiter(partial(list_other_data_dirs, data_dir)).reserve
+    config = assign_service_range(configured, is_available=reserve)
+    if not has_kept_pods(data_dir) and read_process_id(data_dir) == os.getpid():  # Otherwise another daemon runs.
+        may_move = has_process_range(configured) and not config.member
+        config = choose_process_network(config, reserve if may_move else None)
     return resolve_host_port_exposure(config)
 
 
@@ -250,6 +256,8 @@ async def serve_cluster(
         await announce_start(cluster.system, config, record, notifier)
         entries = await list_plaintext_warnings(cluster.store) if config.store and config.encryption_keys else []
         entries += cluster.node_factory.list_warnings()
+        if record.runtime == "process" and not config.kernel and cluster.network.switch_range is None:
+            entries.append(await asyncio.to_thread(explain_shared_network, is_single=not config.member))
         warnings = "".join(f"{entry.format_line('warning')}\n" for entry in entries)
         report_start_outcome(ready_fd, {"url": record.url, "warnings": warnings})
         if ready_fd is None:

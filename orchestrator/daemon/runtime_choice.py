@@ -18,9 +18,9 @@ from orchestrator.cluster.network.engine_range import query_used_ranges
 from orchestrator.cluster.network.service_range import (
     DEFAULT_RANGE,
     RangeArbiter,
-    has_loopback_range,
+    has_process_range,
     read_stored_ranges,
-    replace_loopback_range,
+    replace_process_range,
     uses_network_container,
 )
 from orchestrator.cluster.nodes.engines import EngineProblem, check_cri, check_docker, check_podman
@@ -133,8 +133,8 @@ def _describe_refusal(config: ClusterConfig, last_runtime: str) -> str:
 
 
 def _needs_new_range(config: ClusterConfig) -> bool:
-    """Whether the Services must leave their loopback range for the range of a network container."""
-    return config.runtime == "docker" and not config.kernel and not config.member and has_loopback_range(config)
+    """Whether the Services must leave the range of process pods for the range of a network container."""
+    return config.runtime == "docker" and not config.kernel and not config.member and has_process_range(config)
 
 
 async def _change_runtime(config: ClusterConfig, last_runtime: str) -> None:
@@ -153,7 +153,7 @@ async def _change_runtime(config: ClusterConfig, last_runtime: str) -> None:
         except RuntimeFailure as failure:
             raise StartError(f"{refusal}, because its pods cannot be removed: {failure.message}") from failure
     if _needs_new_range(config):
-        if not replace_loopback_range(config, RangeArbiter(partial(list_other_data_dirs, config.data_dir)).reserve):
+        if not replace_process_range(config, RangeArbiter(partial(list_other_data_dirs, config.data_dir)).reserve):
             raise StartError(f"{refusal}, because the engine has no free address range")
         save_runtime(config.data_dir, config.runtime)  # If this start fails, the next start completes the move.
 

@@ -18,6 +18,7 @@ from orchestrator.apiserver.registry.allocator import list_cluster_ips
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.cluster.errors import StartError
+from orchestrator.cluster.network.service_range import is_movable_range
 from orchestrator.daemon.setting_changes import SettingChangeError
 from orchestrator.store.protocol import Change, StoreRequest
 
@@ -32,8 +33,10 @@ class ServiceRangeGate(Actor):
     """This actor's ``start`` updates the default ServiceCIDR to ``service_cidr``, or raises ``SettingChangeError``."""
 
     def __init__(
-        self, store: Ref[StoreRequest], service_cidr: str, pods: IPv4Network | None, *, may_leave_loopback: bool = False
+        self, store: Ref[StoreRequest], service_cidr: str, pods: IPv4Network | None, *, may_leave_loopback: bool = False, is_chosen: bool = False
     ) -> None:
+        self._is_chosen = is_chosen
+        """Whether Podium has chosen the range, and so may have replaced it to suit the network of the pods."""
         self._may_leave_loopback = may_leave_loopback
         """Whether Services in a loopback range get new addresses, because their clients now run in containers."""
         self._pods = pods
@@ -61,7 +64,9 @@ class ServiceRangeGate(Actor):
         stored, wanted = to_encoded_object(value).decode(), list(map(str, parse_networks(self._service_cidr)))
         if all(old == new for old, new in zip(stored["spec"]["cidrs"], wanted, strict=False)):
             return  # The API server handles an IPv6 range that was added or removed.
-        if self._may_leave_loopback and (old := ip_network(stored["spec"]["cidrs"][0])).is_loopback:
+        old = ip_network(stored["spec"]["cidrs"][0])
+        was_replaced = self._is_chosen and is_movable_range(str(old)) and is_movable_range(wanted[0])
+        if was_replaced or (self._may_leave_loopback and old.is_loopback):
             await self._move_services(IPv4Network(old), IPv4Network(wanted[0]))
             parts = encode(stored | {"spec": {"cidrs": wanted}}).parts()
             await self._storage.commit([Change(DEFAULT_RANGE_KEY, parts, cause=encode_cause(None, "bootstrap"))])

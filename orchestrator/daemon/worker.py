@@ -109,6 +109,7 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
     await system.spawn(build_component_spec(WorkerReporter, WORKER_REPORTER, group_degradations))
     if components.network.contained is not None:
         components.network.contained.enable_pod_access()
+    components.network.hook_process_pods(components.layout.pods)
     if daemon_info["proxy"] and (restorer := components.network_builder.create_restorer_factory(None)):
         await system.spawn(build_component_spec(restorer, "restorer"))
     if daemon_info["kubelets"]:

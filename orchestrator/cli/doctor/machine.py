@@ -14,6 +14,8 @@ from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.cluster.network.service_range import read_stored_ranges
 from orchestrator.cluster.nodes.engine_advice import check_cgroup_controllers, check_storage_driver
 from orchestrator.cluster.nodes.engines import check_cri, check_docker, check_podman
+from orchestrator.cluster.network.switch.choice import explain_shared_network, has_switch
+from orchestrator.daemon.datadir import DataDirKind, inspect_data_dir
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, PODMAN_MARKER
 from orchestrator.daemon import datadir
 from orchestrator.daemon.runtime_choice import read_last_runtime
@@ -122,8 +124,14 @@ def check_network_without_root(runtime: str, data_dir: Path) -> Iterator[Finding
     if not runtime:
         yield report_ok("network", f"{limit}, so cluster DNS and NetworkPolicies need Docker or Podman")
     elif runtime == "process":
-        message = f"{limit}, so pods have neither cluster DNS nor NetworkPolicies"
+        lack = "no" if has_switch(data_dir) else "neither cluster DNS nor"
+        message = f"{limit}, so pods have {lack} NetworkPolicies"
         yield report_warning("network", message, "use the docker runtime, or run Podium as root")
+        if has_switch(data_dir):
+            yield report_ok("pod network", "each pod has a network namespace, which pasta connects")
+        else:
+            is_single = inspect_data_dir(data_dir).kind not in (DataDirKind.NODE, DataDirKind.MEMBER)
+            yield report_warning("pod network", *explain_shared_network(is_single=is_single))
     elif runtime != "docker" or not read_stored_ranges(network_dir):
         message = f"{limit}, so NetworkPolicies are not enforced"
         yield report_warning("network", message, "run Podium as root if you need NetworkPolicies")

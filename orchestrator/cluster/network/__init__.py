@@ -9,5 +9,6 @@ restored for each runtime), ``degradations`` (why pods reach no Services), ``cle
 ``unassigned_addresses`` (refuses clients of missing Services), ``dns_settings`` (the setting ``dns``),
 ``port_mappings`` (the setting ``portMappings``), ``dns_service`` (the Service kube-dns),
 ``kernel_forwarding`` (what the proxy needs to have the kernel forward Services), ``node_openings`` (in ufw),
-``router`` (makes the network container the router of the pods), ``machine_name`` (``host.docker.internal``).
+``router`` (makes the network container the router of the pods), ``machine_name`` (``host.docker.internal``),
+``switch/`` (process pods without root).
 """

@@ -80,7 +80,7 @@ class NetworkBuilder:
         self._node_ipv6_network = ipaddress.IPv6Network(text) if (text := layout.network.node_ipv6_range) else None
         self._has_node_alias = layout.network.has_node_alias
         self._contained = network.contained
-        self._sockets = network.contained.sockets if network.contained else None
+        self._sockets = network.sockets
         self._table_steps: dict[str, list[RestoreStep]] = {}
 
     def get_node_address(self, name: str) -> str:
@@ -346,6 +346,14 @@ class NetworkBuilder:
     def _list_custom_hosts(self) -> dict[str, Sequence[str]]:
         return {MACHINE_NAME: self._list_machine_addresses(), **self._config.dns.get("hosts", {})}
 
+    def _list_hosts_of_pods(self) -> dict[str, Sequence[str]]:
+        """Behind a switch, pods reach the machine at another address than the daemon does."""
+        if self._network.switch_range is None:
+            return self._list_custom_hosts()
+        from orchestrator.cluster.network.switch.processes import MACHINE_ADDRESS
+
+        return {**self._list_custom_hosts(), MACHINE_NAME: [MACHINE_ADDRESS], **self._config.dns.get("hosts", {})}
+
     def list_external_addresses(self) -> tuple[str, ...]:
         """The addresses at which NodePorts and Ingresses listen: loopback, the API server's, and each node's."""
         nodes = (self.get_node_address(name) for name in list_node_names(self._config))
@@ -366,7 +374,7 @@ class NetworkBuilder:
         from orchestrator.network.dns.server import DnsServer
 
         upstream = MachineNameservers(RESOLV_CONF, self._network.dns_address, time.monotonic)
-        port = DNS_PORT if self._network.is_root or self._contained else UNPRIVILEGED_DNS_PORT
+        port = DNS_PORT if self._network.is_root or self._sockets else UNPRIVILEGED_DNS_PORT
         return partial(
             DnsServer,
             informers,
@@ -376,7 +384,7 @@ class NetworkBuilder:
             port=TRANSLATED_DNS_PORT if self._translates_dns else port,
             upstream=upstream,
             sockets=self._sockets,
-            hosts=self._list_custom_hosts(),
+            hosts=self._list_hosts_of_pods(),
             servers_by_zone=self._config.dns.get("forward", {}),
             recorder=recorder,
         )

@@ -1,7 +1,7 @@
 """Prepares this machine's network for a cluster: reachable Service addresses and the addresses of nodes.
 
 Only a daemon with ``config.kernel`` changes the kernel's routes; any other daemon on Docker puts the Service addresses
-into a container (``network_container``).
+into a container (``network_container``), and one on the process runtime into a switch (``switch``) if it can.
 """
 
 import asyncio
@@ -42,7 +42,9 @@ from orchestrator.cluster.network.nftables_rules import (
     release_rules,
 )
 from orchestrator.cluster.network.service_range import reserve_range, uses_network_container
+from orchestrator.cluster.network.switch.choice import find_switch_range
 from orchestrator.cluster.nodes.engines import find_cluster_engine
+from orchestrator.cluster.owner_labels import SWITCH_DIRECTORY
 from orchestrator.network.proxy.addresses import (
     API_HOST_NUMBER,
     DNS_HOST_NUMBER,
@@ -54,6 +56,8 @@ from orchestrator.network.restorer import RestoreStep
 
 if TYPE_CHECKING:
     from orchestrator.cluster.network.network_container import ContainerServiceAddresses
+    from orchestrator.network.routes.connection_redirect import ConnectionHook
+    from orchestrator.network.routes.sockets import ContainerSockets
 
 PROXY_SECONDS = 2.0
 
@@ -116,13 +120,18 @@ class ClusterNetwork:
         self.contained = _create_container_addresses(config) if self._has_real_nodes and not config.kernel else None
         """The network container, if the cluster has one."""
         self._sockets = self.contained.sockets if self.contained else None
+        self.switch_range = find_switch_range(config)
+        """The Service range, if process pods have a switch."""
+        self.sockets = self._sockets or _create_switch_sockets(config, self.switch_range)
+        """The source of sockets at the ClusterIPs, if this machine does not have those addresses."""
+        self._hook: ConnectionHook | None = None
         self.addresses: ServiceAddresses = self.contained or (
             RoutedAddresses(config.service_cidr, str(config.data_dir))
             if routed
             else LoopbackAddresses(config.service_cidr)
         )
         self._marker = DaemonMarker(config.data_dir) if routed and config.data_dir is not None else None
-        self._reachable = routed or loopback or self.contained is not None
+        self._reachable = routed or loopback or self.sockets is not None
         self.is_routed = routed
         self._node_network: ipaddress.IPv4Network | None = None
         self._node_ipv6_network: ipaddress.IPv6Network | None = None
@@ -136,7 +145,7 @@ class ClusterNetwork:
         """The name servers of containers: cluster DNS, if containers reach it at port 53."""
         # Containers cannot reach a name server at a loopback address: each has its own loopback interface.
         routed = self.is_routed and self._reachable
-        return (self.dns_address,) if self.contained or (routed and self.is_root) else ()
+        return (self.dns_address,) if self.sockets or (routed and self.is_root) else ()
 
     @property
     def is_root(self) -> bool:
@@ -191,12 +200,30 @@ class ClusterNetwork:
             )
             self._node_ipv6_network = ipv6_range
 
+    def hook_process_pods(self, pods: PodLayout) -> None:
+        """Let the connections of this process reach the pods behind a switch, and no other server in place of a pod
+        that shares the machine's network."""
+        config = self._config
+        if pods.runtime != "process" or config.data_dir is None:
+            return
+        from orchestrator.kubelet.runtime.process.addresses import LOOPBACK
+        from orchestrator.kubelet.runtime.process.machine_servers import PodServerCheck
+        from orchestrator.network.routes.connection_redirect import ConnectionGuard, ConnectionRedirector
+
+        loop = asyncio.get_running_loop()
+        if self.switch_range is not None and self.sockets is not None:
+            self._hook = ConnectionRedirector(loop, self.switch_range.supernet(), self.sockets)
+        elif not pods.has_interfaces:
+            servers = PodServerCheck(config.data_dir, ipaddress.IPv4Network(parse_networks(config.service_cidr)[0]))
+            pod_range = config.pod_ipv4 if config.pod_ipv4 and config.pod_ipv4.is_loopback else LOOPBACK
+            self._hook = ConnectionGuard(loop, pod_range, servers.check)
+
     def check_pod_access(self, runtime: str, *, is_embedded: bool = False) -> None:
         """Record what keeps the pods of a daemon from Services. ``runtime`` is the runtime in use."""
         config = self._config
         if not self._has_real_nodes or config.data_dir is None or (config.listen is None and not config.node_name):
             return
-        if degradation := find_service_degradation(config, runtime, has_container=self.contained is not None):
+        if degradation := find_service_degradation(config, runtime, has_container=self.sockets is not None):
             self._report_degradation(degradation.problem, EMBEDDED_REMEDY if is_embedded else degradation.remedy)
         elif (
             config.kubelet_ports and not (config.member or config.node_name) and not reserve_range(config.service_cidr)
@@ -235,7 +262,7 @@ class ClusterNetwork:
     @property
     def balancers_on_loopback(self) -> bool:
         """Whether load balancers need loopback addresses, because only pods can reach the ClusterIPs."""
-        return self.contained is not None and not self.contained.gateway
+        return self.switch_range is not None or (self.contained is not None and not self.contained.gateway)
 
     def read_lowest_bindable_port(self) -> int:
         """The lowest port at which this process may listen."""
@@ -244,6 +271,8 @@ class ClusterNetwork:
     async def release(self, *, keep: bool = False) -> None:
         """Undo the changes to the machine's network. ``keep`` leaves the rules for the pods that still run,
         and the addresses at which the rules of Services apply."""
+        if self._hook is not None:
+            self._hook.close()
         if self._config.kernel and self._config.data_dir is not None:
             if not keep:
                 await release_rules(self._config.data_dir)
@@ -286,6 +315,15 @@ def _create_container_addresses(config: ClusterConfig) -> ContainerServiceAddres
     from orchestrator.cluster.network.network_container import ContainerServiceAddresses
 
     return ContainerServiceAddresses(config)
+
+
+def _create_switch_sockets(config: ClusterConfig, services: ipaddress.IPv4Network | None) -> ContainerSockets | None:
+    if services is None or config.data_dir is None:
+        return None
+    from orchestrator.cluster.network.switch.processes import SOCKET_FILE
+    from orchestrator.network.routes.sockets import ContainerSockets
+
+    return ContainerSockets(config.data_dir / SWITCH_DIRECTORY / SOCKET_FILE, services)
 
 
 def _has_docker(config: ClusterConfig) -> bool:

@@ -101,21 +101,50 @@ def assign_service_range(
     else:
         service_range = _allocate_container_range(config, config.data_dir, is_available)
         service_range = service_range or _choose_loopback_range(str(config.data_dir), is_available)
-    _save_range(path, service_range)
+    save_range(path, service_range)
     return replace(config, service_cidr=service_range)
 
 
-def has_loopback_range(config: ClusterConfig) -> bool:
-    """Whether Podium has chosen a Service range that only processes reach."""
-    stored = read_stored_ranges(config.data_dir) if config.data_dir and config.service_cidr == DEFAULT_RANGE else []
-    return any(text.startswith("127.") for text in stored)
+def has_process_range(config: ClusterConfig) -> bool:
+    """Whether Podium has chosen a Service range that only processes reach: at loopback addresses, or for a switch."""
+    if config.data_dir is None or config.service_cidr != DEFAULT_RANGE:
+        return False
+    stored = set(read_stored_ranges(config.data_dir)) - set(read_stored_ranges(config.data_dir / NETWORK_DIRECTORY))
+    return any(map(is_movable_range, stored))
 
 
-def replace_loopback_range(config: ClusterConfig, is_available: Callable[[str], bool]) -> bool:
+def is_container_range(services: str) -> bool:
+    """Whether ``services`` is the first half of a range of ``CONTAINER_POOLS``, whose second half is for pods."""
+    return any(services == str(next(network.subnets())) for pool in CONTAINER_POOLS for network in pool.list_ranges())
+
+
+def is_movable_range(services: str) -> bool:
+    """Whether ``services`` is of a kind that Podium chooses without root, and replaces when pods need another kind."""
+    return services.startswith("127.") or is_container_range(services)
+
+
+def move_process_range(config: ClusterConfig, is_available: Callable[[str], bool], *, to_loopback: bool) -> str:
+    """Store and return a Service range at loopback addresses, or else for a switch if such a range is free."""
+    assert config.data_dir is not None
+    owner, services = str(config.data_dir), config.service_cidr
+    if to_loopback == services.startswith("127."):
+        return services
+    if to_loopback:
+        services = _choose_loopback_range(owner, is_available)
+    else:
+        with suppress(OSError):
+            candidates, used = list_candidates(CONTAINER_POOLS, owner), read_used_networks()
+            chosen = choose_range(candidates, used, lambda network: is_available(str(next(network.subnets()))))
+            services = str(next(chosen.subnets()))
+    save_range(config.data_dir / RANGE_FILE, services)
+    return services
+
+
+def replace_process_range(config: ClusterConfig, is_available: Callable[[str], bool]) -> bool:
     """Store a range for the network container as the Service range. Returns False if there is no such range."""
     assert config.data_dir is not None
     if services := _allocate_container_range(config, config.data_dir, is_available):
-        _save_range(config.data_dir / RANGE_FILE, services)
+        save_range(config.data_dir / RANGE_FILE, services)
     return bool(services)
 
 
@@ -198,7 +227,7 @@ def _try_container_for_configured_range(config: ClusterConfig, data_dir: Path) -
 def _save_container_range(data_dir: Path, services: str) -> None:
     # Anyone with access to this directory can get sockets from the network container.
     create_private_directory(data_dir / NETWORK_DIRECTORY)
-    _save_range(data_dir / NETWORK_DIRECTORY / RANGE_FILE, services)
+    save_range(data_dir / NETWORK_DIRECTORY / RANGE_FILE, services)
 
 
 def uses_network_container(config: ClusterConfig) -> bool:
@@ -238,6 +267,6 @@ def _is_udp_port_free(address: str, port: int) -> bool:
     return True
 
 
-def _save_range(path: Path, text: str) -> None:
+def save_range(path: Path, text: str) -> None:
     create_private_directory(path.parent)
     write_private_file(path, f"{text}\n".encode(), mode=0o644)

@@ -5,7 +5,7 @@ import os
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
-from orchestrator.cluster.network.service_range import has_loopback_range
+from orchestrator.cluster.network.service_range import has_process_range
 from orchestrator.cluster.nodes.engines import check_docker, check_podman, choose_runtime
 from orchestrator.cluster.owner_labels import PODMAN_MARKER
 from orchestrator.kubelet.runtime.cri.address import find_socket
@@ -49,7 +49,7 @@ async def _needs_podman(config: ClusterConfig, last_runtime: str) -> bool:
     if config.runtime != "auto":
         return config.runtime == "docker" and check_docker() is not None
     # A restored cluster has no last runtime, but its Service range shows whether its pods were processes.
-    if last_runtime or config.images or has_loopback_range(config):
+    if last_runtime or config.images or has_process_range(config):
         return False
     runtime, _ = choose_runtime(config)
     if runtime == "cri" and (socket := find_socket(config.container_runtime_endpoint)):

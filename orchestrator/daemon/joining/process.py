@@ -8,6 +8,8 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from orchestrator.cluster.network.switch.choice import choose_process_network
+from orchestrator.daemon.datadir import has_kept_pods, read_process_id
 from orchestrator.cluster.config import ClusterConfig, settings
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.host.loop import create_event_loop
@@ -97,6 +99,8 @@ async def serve_node(
         control.request_stop(signal.SIGINT)
 
     report_start_step(ready_fd, "starting the node")
+    if not has_kept_pods(data_dir) and read_process_id(data_dir) == os.getpid():  # Otherwise another daemon runs.
+        await asyncio.to_thread(choose_process_network, config)
     node = JoinedNode(data_dir, config, membership, leave_cluster)
     with explain_start_errors(node.system, data_dir, JoinError):
         await node.__aenter__()

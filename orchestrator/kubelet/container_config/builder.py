@@ -256,7 +256,7 @@ class ConfigBuilder:
         services = list(filter(_is_api_service, await self._sources.list_services("default")))
         if spec.get("enableServiceLinks", True):
             services += await self._sources.list_services(namespace)
-        if self._api_address is None:
+        if self._api_address is None or (self._config.cluster_dns and not spec.get("hostNetwork")):
             return services
         host, port = self._api_address
         direct_spec = {"clusterIP": host, "ports": [{"name": "https", "port": port}]}

@@ -61,6 +61,9 @@ def build_sandbox_config(
         selinux=read_selinux_options(security),
         host_users=spec.get("hostUsers") is not False,
         may_change_routes=any(map(_may_change_routes, containers)),
+        declared_ports=tuple(
+            (port.protocol, port.container_port) for container in pod.all_containers() for port in container.ports or ()
+        ),
     )
 
 

@@ -200,6 +200,8 @@ class SandboxConfig(msgspec.Struct, frozen=True):
     host_users: bool = True
     may_change_routes: bool = False
     """Whether one of the pod's containers has the capability NET_ADMIN."""
+    declared_ports: tuple[tuple[str, int], ...] = ()
+    """The protocol and number of each port of the pod's containers."""
 
     @property
     def kernel_hostname(self) -> str:

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Protocol, runtime_checkable
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.process.namespace_sockets import create_socket_in_network
 from orchestrator.kubelet.runtime.runtime import Session
 
 CONNECT_SECONDS = 10.0
@@ -80,7 +81,7 @@ async def connect_to_pod(ip: str, port: int, pid: int | None) -> StreamPair:
                 try:
                     return await _connect_in_namespace(family, address, port, pid)
                 except OSError:
-                    continue  # Nothing listens on this address, or only root may enter the pod's network namespace.
+                    continue  # Nothing listens on this address, or this user may not enter the pod's network.
         try:
             return await asyncio.open_connection(ip, port)
         except ConnectionRefusedError as error:  # The message of asyncio does not name the cause.
@@ -108,6 +109,9 @@ def _create_socket_in_namespace(family: socket.AddressFamily, pid: int) -> socke
     try:
         if os.fstat(namespace).st_ino == os.stat("/proc/self/ns/net").st_ino:
             pass  # The pod uses the network of this machine.
+        elif os.geteuid() != 0:
+            (sock := create_socket_in_network(pid, family, socket.SOCK_STREAM)).setblocking(False)
+            return sock
         elif ctypes.CDLL(None, use_errno=True).setns(namespace, CLONE_NEWNET):
             number = ctypes.get_errno()
             raise OSError(number, os.strerror(number))

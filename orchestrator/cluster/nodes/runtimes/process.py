@@ -12,6 +12,9 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
+from orchestrator.cluster.network.switch.choice import find_switch_range
+from orchestrator.cluster.network.switch.network import SwitchedNetwork
+from orchestrator.cluster.owner_labels import SWITCH_DIRECTORY
 from orchestrator.cluster.nodes.engines import describe_way_to_containers
 from orchestrator.cluster.nodes.node_settings import load_node_settings
 from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy, build_strictness_policy
@@ -70,6 +73,10 @@ class ProcessNodeFactory(HostNodeFactory):
                 await bridge.release(keep=True)
         # The seed depends on the data directory, so that pods of different clusters rarely get the same address.
         seed = int.from_bytes(hashlib.sha256(str(config.data_dir).encode()).digest()[:4], "big")
+        if (services := find_switch_range(config)) and config.data_dir is not None:
+            switched = SwitchedNetwork(config.data_dir / SWITCH_DIRECTORY, services, seed)
+            await switched.prepare()
+            return switched
         return LoopbackNetwork(seed, requested_range if is_loopback else None)
 
     def list_restore_steps(self) -> Iterator[RestoreStep]:
@@ -93,7 +100,7 @@ class ProcessNodeFactory(HostNodeFactory):
         )
 
     def _find_api_address(self) -> tuple[str, int] | None:
-        """Only root can serve port 443 of the Service ``kubernetes``, so other pods call the API server directly."""
+        """Without root, pods in the machine's network call the API directly, because its Service has port 443."""
         if self.config.kernel or self.config.listen is None:
             return None
         host, port = self.config.listen

@@ -123,6 +123,9 @@ class BridgeNetwork:
             self._attach_veth, f"pd{hashlib.sha256(sandbox_id.encode()).hexdigest()[:12]}", ip, pid
         )
 
+    async def detach(self, ip: str) -> None:
+        """The kernel removes the interfaces with the pod's namespace."""
+
     async def _run_in_netlink_thread(self, call: Callable[..., Any], *arguments: Any) -> Any:
         return await asyncio.get_running_loop().run_in_executor(self._thread, _call_translating_errors, call, arguments)
 

@@ -1,7 +1,8 @@
-"""The interface of pod networks, and the implementation without privileges: a loopback address for each pod.
+"""The interface of pod networks, and the implementation that works everywhere: a loopback address for each pod.
 
 The runtime takes an address, starts the pod's shim with the command of the network, and then attaches the shim. The
-implementation in ``bridge`` gives each pod a network namespace and needs root.
+implementation in ``bridge`` gives each pod a network namespace and needs root. That in ``cluster.network.switch`` does
+so with pasta.
 """
 
 import ipaddress
@@ -31,6 +32,10 @@ class PodNetwork(Protocol):
         """Connect the network of process ``pid`` and assign its address. Raises ``OSError``."""
         ...
 
+    async def detach(self, ip: str) -> None:
+        """Free what the pod with this address has used. Its shim has ended."""
+        ...
+
     async def release(self, *, keep: bool) -> None:
         """Release the network and, unless ``keep``, remove it."""
         ...
@@ -51,6 +56,9 @@ class LoopbackNetwork:
         return command
 
     async def attach(self, sandbox_id: str, ip: str, pid: int) -> None:
+        return None
+
+    async def detach(self, ip: str) -> None:
         return None
 
     async def release(self, *, keep: bool) -> None:

@@ -277,6 +277,7 @@ class ProcessRuntime:
             await link.close()
         # This connects to the shim's socket, because the link may already have been closed.
         await asyncio.to_thread(end_shim, pod.folder)
+        await self._network.detach(pod.sandbox.ip)
         pod.states = await asyncio.to_thread(lambda: kill_orphaned_containers(read_states(pod.folder, pod.containers)))
 
     async def network_pid(self, pod_uid: str) -> int | None:
@@ -341,6 +342,10 @@ class ProcessRuntime:
             raise RuntimeFailure("ContainerExists", f"container {key} was created before")
         if config.non_root and config.user is None:
             check_non_root(str(os.geteuid()), config.name)
+        if pod.is_on_loopback() and pod.config.declared_ports:
+            from orchestrator.kubelet.runtime.process.machine_servers import check_declared_ports
+
+            await asyncio.to_thread(check_declared_ports, pod.config.declared_ports)
         container = RuntimeContainer(
             key, pod_uid, config.name, config.attempt, config.image, config.image_id, Phase.CREATED, time.time()
         )

@@ -20,7 +20,7 @@ from resource import RLIM_INFINITY, RLIMIT_CORE, setrlimit
 from orchestrator.kubelet.runtime.process.interception.interceptor import PodSockets
 from orchestrator.kubelet.runtime.process.interception.ports import NotKept
 from orchestrator.kubelet.runtime.process.isolation.landlock import SCOPES, restrict_scopes
-from orchestrator.kubelet.runtime.process.isolation.namespaces import enter_pod_namespaces, start_pod_init
+from orchestrator.kubelet.runtime.process.isolation.namespaces import enter_network_namespace, enter_pod_namespaces, start_pod_init
 from orchestrator.kubelet.runtime.process.shim_modules import accept_connection, signal, socket
 from orchestrator.kubelet.runtime.process.shim_process import CHUNK, MARSHAL_VERSION, ShimProcess
 from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, children_of, environment_of, kill_tree
@@ -376,12 +376,15 @@ def confine_pod(options: tuple[str, ...]) -> None:
     """Apply the confinement that all containers of the pod inherit from the shim."""
     if "mount" in options:
         enter_pod_namespaces(os.getcwd(), own_ipc="ipc" in options)
+    for name, _, hostname in (option.partition("=") for option in options):
+        if name == "network":
+            enter_network_namespace(hostname)
     if scopes := [name for name in options if name in SCOPES]:
         restrict_scopes(scopes, may_mount="mount" in options)
 
 
 def main(folder: str, *options: str) -> None:
-    """Start the shim of the pod in ``folder``. ``options`` come from ``IsolationPolicy.list_shim_options``."""
+    """Start the shim of the pod in ``folder``. ``options`` come from its ``IsolationPolicy`` and ``PodNetwork``."""
     os.chdir(folder)
     lock = os.open("shim.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:

@@ -23,14 +23,14 @@ ShimContainerState = dict[str, Any]
 """A container's state from the shim: id, pid, ticks, started, finished (nanoseconds), code, signal, reason, message."""
 
 
-def build_python_command(module: str, function: str, *arguments: str) -> list[str]:
-    """The command that calls a function of this package in a bare interpreter.
+def build_python_command(module: str, function: str, *arguments: str, package: str = __name__.rpartition(".")[0]) -> list[str]:
+    """The command that calls a function of ``package``, by default this one, in a bare interpreter.
 
     The module is imported and not run as a file, so that Python caches its bytecode.
     """
     program = (
         f"import sys; sys.path.insert(0, {str(PACKAGE_ROOT)!r}); "
-        f"from {__package__}.{module} import {function}; {function}(*sys.argv[1:])"
+        f"from {package}.{module} import {function}; {function}(*sys.argv[1:])"
     )
     return [sys.executable, "-I", "-S", "-c", program, *arguments]
 

@@ -1,6 +1,7 @@
 """Turns the configuration of a container into the specification of a process, which the shim starts. Blocking."""
 
 import os
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
@@ -94,11 +95,12 @@ def _build_search_path(program: Program) -> str:
 
 
 def _build_default_environment(pod: StoredPod, root: Path, program: Program) -> dict[str, str]:
+    is_unassigned = pod.config.host_network and not ip_address(pod.sandbox.ip).is_loopback
     return {
         "PATH": _build_search_path(program),
         "HOME": str(root),
         "HOSTNAME": pod.config.kernel_hostname,
-        "POD_IP": pod.sandbox.ip,
+        "POD_IP": "127.0.0.1" if is_unassigned else pod.sandbox.ip,
         **({"POD_IPV6": pod.sandbox.ipv6} if pod.sandbox.ipv6 else {}),
         "POD_NAME": pod.config.name,
         "POD_NAMESPACE": pod.config.namespace,

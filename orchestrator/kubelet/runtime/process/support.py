@@ -57,7 +57,7 @@ SUPPORT = RuntimeSupport(
     },
 )
 
-NO_NETWORK = "it needs a network namespace, for which Podium must run as root"
+NO_NETWORK = "it needs a network namespace, for which Podium needs pasta or root"
 
 SUPPORT_WITHOUT_NETWORK = msgspec.structs.replace(
     SUPPORT,

@@ -36,26 +36,26 @@ class ExposureWatch:
         exposed = _list_exposed_sockets()
         new = {name for name in exposed.keys() - self._known if exposed[name][:2] not in self._public_ports}
         self._known = set(exposed)
-        for name in _select_held_sockets({name: exposed[name][2] for name in new}, roots):
+        for name in select_held_sockets({name: exposed[name][2] for name in new}, roots):
             raise NotKept(*exposed[name][:2])
 
 
 def find_listener(root: int, pod_host: bytes, port: int) -> tuple[str, bytes] | None:
     """The socket and packed address of a pod's own TCP server: at ``pod_host``, or in a process below ``root``."""
     servers = {
-        name: (host, user) for name, kind, host, number, user in _iter_servers() if (kind, number) == (TCP, port)
+        name: (host, user) for name, kind, host, number, user in iter_servers() if (kind, number) == (TCP, port)
     }
     for name, (host, _) in servers.items():
         if host == pod_host:
             return name, host
     users = {name: user for name, (_, user) in servers.items()}
-    held = _select_held_sockets(users, [root], former_users=[os.geteuid()])
+    held = select_held_sockets(users, [root], former_users=[os.geteuid()])
     return next(((name, host if any(host) else pod_host) for name, (host, _) in servers.items() if name in held), None)
 
 
 def find_descriptor(root: int, socket: str) -> str:
     """The path in ``/proc`` at which a process below ``root`` holds a socket; empty if no visible process does."""
-    for pid in _list_descendants([root]):
+    for pid in list_descendants([root]):
         try:
             names = os.listdir(f"/proc/{pid}/fd")
         except OSError:
@@ -73,17 +73,17 @@ def holds_socket(descriptor: str, socket: str) -> bool:
         return False
 
 
-def _select_held_sockets(users: dict[str, int], roots: Iterable[int], former_users: Iterable[int] = ()) -> set[str]:
+def select_held_sockets(users: dict[str, int], roots: Iterable[int], former_users: Iterable[int] = ()) -> set[str]:
     """Those sockets, given with their users, that a process below ``roots`` holds.
 
     A process may have opened its socket as one of ``former_users``, as servers do that then give up root.
     """
     if not users:
         return set()
-    held, hidden_users = _list_held_sockets(_list_descendants(roots))
+    held, hidden_users = list_held_sockets(list_descendants(roots))
     if hidden_users:  # A socket of such a user that no visible process holds belongs to a hidden one.
         hidden_users.update(former_users)
-        visible, _ = _list_held_sockets(int(name) for name in os.listdir("/proc") if name.isdigit())
+        visible, _ = list_held_sockets(int(name) for name in os.listdir("/proc") if name.isdigit())
         held |= {name for name in users.keys() - visible if users[name] in hidden_users}
     return users.keys() & held
 
@@ -94,12 +94,12 @@ def _list_exposed_sockets() -> dict[str, tuple[str, int, int]]:
         first_client_port, last_client_port = map(int, file.read().split())
     return {
         name: (protocol, port, user)
-        for name, protocol, host, port, user in _iter_servers()
+        for name, protocol, host, port, user in iter_servers()
         if not (protocol == UDP and first_client_port <= port <= last_client_port) and not is_loopback(host)
     }
 
 
-def _iter_servers() -> Iterator[tuple[str, str, bytes, int, int]]:
+def iter_servers() -> Iterator[tuple[str, str, bytes, int, int]]:
     """The name in ``/proc/PID/fd``, protocol, packed address, port and user of each server of the machine."""
     for table, protocol in TABLES.items():
         try:
@@ -113,14 +113,14 @@ def _iter_servers() -> Iterator[tuple[str, str, bytes, int, int]]:
             yield f"socket:[{int(row[9])}]", protocol, host.removeprefix(MAPPED_PREFIX), int(digits, 16), int(row[7])
 
 
-def _list_descendants(roots: Iterable[int]) -> list[int]:
+def list_descendants(roots: Iterable[int]) -> list[int]:
     pids = list(roots)
     for pid in pids:
         pids += children_of(pid)
     return pids
 
 
-def _list_held_sockets(pids: Iterable[int]) -> tuple[set[str], set[int]]:
+def list_held_sockets(pids: Iterable[int]) -> tuple[set[str], set[int]]:
     """The open files of the processes, and the users of those processes whose files cannot be listed."""
     files, hidden_users = set[str](), set[int]()
     for pid in pids:

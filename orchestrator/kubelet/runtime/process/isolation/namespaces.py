@@ -26,14 +26,33 @@ FIRST_MAPPED_ID = 0x7000_0000
 """The machine's ID for root in a strictly confined container. It lies above the usual ranges of ``/etc/subuid``."""
 
 
+def enter_user_namespace() -> None:
+    """Get all capabilities in a new user namespace, with the same user and group."""
+    user, group = os.geteuid(), os.getegid()
+    call_kernel("unshare", syscalls.CLONE_NEWUSER)
+    _write_process_file("self", "setgroups", "deny")
+    _write_process_file("self", "uid_map", f"{user} {user} 1")
+    _write_process_file("self", "gid_map", f"{group} {group} 1")
+
+
+def enter_network_namespace(hostname: str) -> None:
+    """Get an empty network and a host name. Call it in a user namespace."""
+    call_kernel("unshare", syscalls.CLONE_NEWNET | syscalls.CLONE_NEWUTS)
+    name = hostname.encode()
+    call_kernel("sethostname", name, len(name))
+    # As with container engines, any user may listen on port 80 and ping.
+    settings = {"ipv4/ip_unprivileged_port_start": "0", "ipv4/ping_group_range": f"{os.getegid()} {os.getegid()}"}
+    if os.path.exists("/proc/sys/net/ipv6"):
+        settings["ipv6/conf/default/disable_ipv6"] = "1"  # The loopback interface keeps ::1.
+    for path, value in settings.items():
+        with open(f"/proc/sys/net/{path}", "w") as file:
+            file.write(value)
+
+
 def enter_pod_namespaces(folder: str, *, own_ipc: bool) -> None:
     """Give the shim the mount and IPC namespaces of its pod. An ordinary user needs a user namespace for that."""
-    user, group = os.geteuid(), os.getegid()
-    if user != 0:
-        call_kernel("unshare", syscalls.CLONE_NEWUSER)
-        _write_process_file("self", "setgroups", "deny")
-        _write_process_file("self", "uid_map", f"{user} {user} 1")
-        _write_process_file("self", "gid_map", f"{group} {group} 1")
+    if os.geteuid() != 0:
+        enter_user_namespace()
     call_kernel("unshare", syscalls.CLONE_NEWNS | syscalls.CLONE_NEWIPC * own_ipc)
     syscalls.set_propagation("/", syscalls.MS_REC | syscalls.MS_SLAVE)
     shared_memory = os.path.join(folder, SHARED_MEMORY_FOLDER)

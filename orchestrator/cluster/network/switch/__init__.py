@@ -1,0 +1,10 @@
+"""A network namespace for each process pod of a daemon without root.
+
+The *switch* is a process in a network namespace of its own. It has a bridge to all pods and owns the ClusterIPs, and
+the daemon gets its sockets for Services and pods there. Each pod reaches all other addresses through its own pasta.
+The switch and pasta outlive the daemon, as pods do.
+
+In reading order: ``choice`` (whether a cluster has a switch), ``network`` (connects pods and keeps them connected),
+``links`` (interfaces and routes), ``processes`` (starts and ends the switch and pasta), ``program`` (the switch),
+``trial`` (whether this machine permits all that).
+"""

@@ -1,0 +1,114 @@
+"""Creates the interfaces and routes of the switch and of pods. Blocking. Functions raise ``OSError``.
+
+The daemon's user owns the user namespaces of both, and so may connect their networks.
+"""
+
+import os
+import socket
+import struct
+from collections.abc import Iterator
+from contextlib import contextmanager
+from ipaddress import IPv4Address, IPv4Network
+from typing import TYPE_CHECKING
+
+from orchestrator.cluster.network.switch.processes import MACHINE_ADDRESS, TAP_INTERFACE
+from orchestrator.kubelet.runtime.process.bridge import IFF_UP, INTERFACE
+from orchestrator.kubelet.runtime.process.namespace_sockets import create_socket_in_network
+from orchestrator.machine_network.netlink import LOCAL_TABLE, MESSAGE_HEADER
+
+if TYPE_CHECKING:
+    from pyroute2 import IPRoute
+
+LOOPBACK_INDEX, BRIDGE_INDEX = 1, 1000
+NEW_LINK, CREATE_FLAGS = 16, 0x405
+"""RTM_NEWLINK; NLM_F_REQUEST, NLM_F_ACK and NLM_F_CREATE."""
+TAP_MTU = 65520
+"""Pasta passes on data and not packets, so the MTU of the machine's uplink does not apply."""
+
+
+def get_pod_range(services: IPv4Network) -> IPv4Network:
+    """Services have the first half of a range, and pods the second."""
+    return list(services.supernet().subnets())[1]
+
+
+def create_bridge(switch_pid: int, services: IPv4Network) -> None:
+    pods = get_pod_range(services)
+    with _open_netlink(switch_pid) as netlink:
+        netlink.link("set", index=LOOPBACK_INDEX, state="up")
+        netlink.link("add", ifname="pods", kind="bridge", index=BRIDGE_INDEX, address=_derive_mac(pods[1]), state="up")
+        netlink.addr("add", index=BRIDGE_INDEX, address=str(pods[1]), prefixlen=pods.prefixlen)
+        netlink.route("add", dst=str(services), oif=LOOPBACK_INDEX, type="local", scope="host", table=LOCAL_TABLE)
+
+
+def connect_pod(pid: int, ip: str, switch_pid: int, services: IPv4Network) -> None:
+    """Lead the cluster's addresses to the switch, in place of an earlier switch."""
+    pods = get_pod_range(services)
+    with _open_netlink(pid) as netlink:
+        netlink.link("set", index=LOOPBACK_INDEX, state="up")
+        # While the switch is missing, pasta must not look for the cluster's addresses in the machine's networks.
+        netlink.route("replace", dst=str(services.supernet()), type="unreachable")
+        for index in netlink.link_lookup(ifname=INTERFACE):
+            netlink.link("del", index=index)
+        _create_veth(netlink.fileno(), pid, _derive_mac(IPv4Address(ip)), switch_pid)
+        _add_address(netlink, INTERFACE, ip, pods.prefixlen)
+        netlink.route("add", dst=str(services), gateway=str(pods[1]))
+
+
+def _create_veth(descriptor: int, pid: int, mac: str, switch_pid: int) -> None:
+    """Create a port of the bridge whose peer is the pod's ``INTERFACE``, through the netlink socket ``descriptor``.
+
+    That socket has rights only in the pod's namespace. The kernel considers the sender's rights instead if a message
+    names its destination, which those of pyroute2 do not.
+    """
+    from pyroute2.netlink.rtnl.ifinfmsg import ifinfmsg
+
+    peer = [("IFLA_IFNAME", INTERFACE), ("IFLA_NET_NS_PID", pid), ("IFLA_ADDRESS", mac)]
+    kind = [("IFLA_INFO_KIND", "veth"), ("IFLA_INFO_DATA", {"attrs": [("VETH_INFO_PEER", {"attrs": peer})]})]
+    message = ifinfmsg()
+    message["header"].update(type=NEW_LINK, flags=CREATE_FLAGS)
+    message["flags"] = message["change"] = IFF_UP
+    message["attrs"] = [
+        ("IFLA_NET_NS_PID", switch_pid),
+        ("IFLA_MASTER", BRIDGE_INDEX),
+        ("IFLA_LINKINFO", {"attrs": kind}),
+    ]
+    message.encode()
+    with socket.socket(fileno=os.dup(descriptor)) as netlink:
+        netlink.sendto(message.data, (0, 0))
+        if code := -struct.unpack_from("i", netlink.recv(4096), MESSAGE_HEADER.size)[0]:
+            raise OSError(code, f"the interface to the switch cannot be created: {os.strerror(code)}")
+
+
+def route_to_pasta(pid: int, ip: str) -> None:
+    with _open_netlink(pid) as netlink:
+        index = _add_address(netlink, TAP_INTERFACE, ip, 32)
+        netlink.link("set", index=index, mtu=TAP_MTU)
+        netlink.route("add", dst=f"{MACHINE_ADDRESS}/32", oif=index, scope="link")
+        netlink.route("add", dst="default", gateway=MACHINE_ADDRESS)
+
+
+def _add_address(netlink: IPRoute, interface: str, ip: str, prefix_length: int) -> int:
+    """Bring an interface up with an address, and return its index."""
+    for index in netlink.link_lookup(ifname=interface):
+        netlink.addr("add", index=index, address=ip, prefixlen=prefix_length)
+        netlink.link("set", index=index, state="up")
+        return int(index)
+    raise OSError(f"the interface {interface} has disappeared")
+
+
+def _derive_mac(address: IPv4Address) -> str:
+    """An address keeps its MAC address in a new namespace, so that the caches of its neighbours stay right."""
+    return f"0a:70:{address.packed.hex(':')}"
+
+
+@contextmanager
+def _open_netlink(pid: int) -> Iterator[IPRoute]:
+    from pyroute2 import IPRoute
+    from pyroute2.netlink.exceptions import NetlinkError
+
+    sock = create_socket_in_network(pid, socket.AF_NETLINK, socket.SOCK_RAW)
+    try:
+        with IPRoute(fileno=sock.detach()) as netlink:
+            yield netlink
+    except NetlinkError as error:
+        raise OSError(error.code, str(error)) from error

@@ -1,0 +1,185 @@
+"""Connects process pods to the switch and to pasta, and replaces either of them when it ends."""
+
+import asyncio
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
+from ipaddress import IPv4Network, ip_address
+from pathlib import Path
+
+import msgspec
+
+from actors.patterns.tasks import BackgroundTasks
+from orchestrator.cluster.network.switch import links
+from orchestrator.cluster.network.switch.processes import Process, start_pasta, start_switch
+from orchestrator.health import BackgroundWork
+from orchestrator.kubelet.runtime.process.addresses import AddressAllocator
+from orchestrator.kubelet.runtime.process.bridge import format_resolv_conf
+from orchestrator.kubelet.runtime.runtime import SandboxConfig
+from orchestrator.private_files import replace_file
+
+STATE_FILE = "processes.json"
+CHECK_SECONDS = 2.0
+CONNECTIONS = BackgroundWork(
+    "pod-switch",
+    "process pods have lost their network",
+    "correct that, or run `podium down` and start the cluster again",
+    min_seconds=0,
+)
+
+
+class _Helper(msgspec.Struct):
+    """The switch, or the pasta of a pod."""
+
+    process: Process
+    is_set_up: bool = False
+
+
+class _Pod(msgspec.Struct):
+    shim: Process
+    pasta: _Helper | None = None
+    switch: Process | None = None
+    """The switch to which the pod is connected."""
+
+
+class _State(msgspec.Struct):
+    switch: _Helper | None = None
+    pods: dict[str, _Pod] = {}
+    """By address."""
+
+
+class Switchboard:
+    """The switch in ``folder`` and the connections of its pods. Blocking. Methods raise ``OSError``."""
+
+    def __init__(self, folder: Path, services: IPv4Network) -> None:
+        self._folder = folder
+        self._services = services
+        self._state = _read_state(folder)
+
+    def connect(self, ip: str, pid: int) -> None:
+        self.disconnect(ip)
+        pod = self._state.pods[ip] = _Pod(Process.from_pid(pid))
+        self._complete(ip, pod)
+
+    def disconnect(self, ip: str) -> None:
+        """Pasta would keep the pod's namespace alive."""
+        if (pod := self._state.pods.pop(ip, None)) and pod.pasta:
+            pod.pasta.process.end()
+            self._save()
+
+    def restore(self) -> None:
+        self._provide_switch()
+        failures = []
+        for ip, pod in list(self._state.pods.items()):
+            try:
+                self._complete(ip, pod) if pod.shim.is_running() else self.disconnect(ip)
+            except OSError as error:
+                failures.append(error)
+        if failures:
+            raise failures[0]
+
+    def _complete(self, ip: str, pod: _Pod) -> None:
+        switch = self._provide_switch()
+        if pod.switch != switch:
+            links.connect_pod(pod.shim.pid, ip, switch.pid, self._services)
+            pod.switch = switch
+            self._save()
+        if pod.pasta is None or not _keep_if_usable(pod.pasta):
+            pod.pasta = _Helper(start_pasta(pod.shim.pid, ip))
+            self._set_up(pod.pasta, partial(links.route_to_pasta, pod.shim.pid, ip))
+
+    def _provide_switch(self) -> Process:
+        if (switch := self._state.switch) is None or not _keep_if_usable(switch):
+            switch = self._state.switch = _Helper(start_switch(self._folder))
+            self._set_up(switch, partial(links.create_bridge, switch.process.pid, self._services))
+        return switch.process
+
+    def _set_up(self, helper: _Helper, configure: Callable[[], None]) -> None:
+        """The process is recorded first, so that the next daemon ends it if this one is killed meanwhile."""
+        self._save()
+        configure()
+        helper.is_set_up = True
+        self._save()
+
+    def _save(self) -> None:
+        with replace_file(self._folder / STATE_FILE, sync=False) as file:
+            file.write(msgspec.json.encode(self._state))
+
+
+def _keep_if_usable(helper: _Helper) -> bool:
+    if helper.is_set_up and helper.process.is_running():
+        return True
+    helper.process.end()
+    return False
+
+
+def _read_state(folder: Path) -> _State:
+    with suppress(FileNotFoundError, msgspec.DecodeError):  # A power cut has ended the processes too.
+        return msgspec.json.decode((folder / STATE_FILE).read_bytes(), type=_State)
+    return _State()
+
+
+def end_switch(folder: Path) -> None:
+    """End the switch in ``folder``, if there is one, and the pasta of each pod. Blocking."""
+    state = _read_state(folder)
+    for helper in filter(None, (state.switch, *(pod.pasta for pod in state.pods.values()))):
+        helper.process.end()
+    (folder / STATE_FILE).unlink(missing_ok=True)
+
+
+class SwitchedNetwork:
+    """The ``PodNetwork`` of a cluster with a switch. ``start`` is the position of the first address for a pod."""
+
+    shared = False
+
+    def __init__(self, folder: Path, services: IPv4Network, start: int = 0) -> None:
+        self.addresses = AddressAllocator(links.get_pod_range(services), start)
+        self._folder = folder
+        self._services = services
+        self._switchboard = Switchboard(folder, services)
+        self._thread = ThreadPoolExecutor(1, thread_name_prefix="switch")
+        self._tasks = BackgroundTasks()
+
+    async def prepare(self) -> None:
+        await self._restore()
+        self._tasks.start(self._restore_periodically(), "switch")
+
+    async def _restore_periodically(self) -> None:
+        while True:
+            await asyncio.sleep(CHECK_SECONDS)
+            await self._restore()
+
+    async def _restore(self) -> None:
+        try:
+            await self._run(self._switchboard.restore)
+        except OSError as error:
+            CONNECTIONS.report_failure(error)
+        else:
+            CONNECTIONS.report_success()
+
+    def ipv6_of(self, ip: str) -> str:
+        return ""
+
+    def wrap_command(self, config: SandboxConfig, folder: Path, command: list[str]) -> list[str]:
+        if config.host_network:  # Such a pod does not reach cluster DNS.
+            servers = tuple(server for server in config.dns_servers if ip_address(server) not in self._services)
+            config = msgspec.structs.replace(config, dns_servers=servers)
+        (folder / "resolv.conf").write_text(format_resolv_conf(config))
+        return command if config.host_network else [*command, f"network={config.kernel_hostname}"]
+
+    async def attach(self, sandbox_id: str, ip: str, pid: int) -> None:
+        await self._run(partial(self._switchboard.connect, ip, pid))
+
+    async def detach(self, ip: str) -> None:
+        with suppress(OSError):  # The state file cannot be written, but pasta has ended.
+            await self._run(partial(self._switchboard.disconnect, ip))
+
+    async def release(self, *, keep: bool) -> None:
+        await self._tasks.close()
+        if not keep:
+            await self._run(partial(end_switch, self._folder))
+        await asyncio.to_thread(self._thread.shutdown)
+
+    async def _run(self, call: Callable[[], None]) -> None:
+        await asyncio.get_running_loop().run_in_executor(self._thread, call)

@@ -1,0 +1,50 @@
+"""Finds out whether this user can give pods networks of their own, by connecting a process in place of a pod."""
+
+import os
+import shutil
+import socket
+import tempfile
+from contextlib import ExitStack
+from functools import cache
+from ipaddress import IPv4Network
+from pathlib import Path
+
+from orchestrator.cluster.degradation import Degradation
+from orchestrator.cluster.network.switch.network import Switchboard, end_switch
+from orchestrator.cluster.network.switch.processes import MACHINE_ADDRESS, START_SECONDS, start_switch
+from orchestrator.kubelet.runtime.process.isolation.kernel_support import detect_kernel_support
+from orchestrator.kubelet.runtime.process.namespace_sockets import create_socket_in_network
+
+TUN_DEVICE = "/dev/net/tun"
+TRIAL_SERVICES, TRIAL_POD = IPv4Network("10.160.0.0/19"), "10.160.32.2"
+
+
+@cache
+def find_obstacle() -> Degradation | None:
+    """Why pods cannot have a switch, and the remedy; None if they can. Blocking."""
+    if os.geteuid() == 0:
+        return Degradation("root lacks CAP_NET_ADMIN", "grant that capability, or run Podium as an ordinary user")
+    if shutil.which("pasta") is None:
+        return Degradation("pasta is not installed", "install the package passt")
+    if not os.access(TUN_DEVICE, os.R_OK | os.W_OK):
+        return Degradation(f"pasta cannot open {TUN_DEVICE}", "load the kernel module tun, and let this user open it")
+    if not detect_kernel_support().namespaces:
+        return Degradation("user namespaces are not permitted", "permit user namespaces")
+    try:
+        _connect_to_machine()
+    except OSError as error:
+        return Degradation(f"a test of pasta has failed ({error})", "let pasta and bridges work in user namespaces")
+    return None
+
+
+def _connect_to_machine() -> None:
+    with ExitStack() as cleanup:
+        folder, pod_folder = (Path(cleanup.enter_context(tempfile.TemporaryDirectory())) for _ in range(2))
+        pod = start_switch(pod_folder)
+        cleanup.callback(pod.end)
+        cleanup.callback(end_switch, folder)
+        Switchboard(folder, TRIAL_SERVICES).connect(TRIAL_POD, pod.pid)
+        server = cleanup.enter_context(socket.create_server(("127.0.0.1", 0)))
+        client = cleanup.enter_context(create_socket_in_network(pod.pid, socket.AF_INET, socket.SOCK_STREAM))
+        client.settimeout(START_SECONDS)
+        client.connect((MACHINE_ADDRESS, server.getsockname()[1]))
