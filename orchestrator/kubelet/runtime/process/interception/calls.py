@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     Result = TypeVar("Result")
 
 RECEIVE, SEND, IS_VALID, ADD_DESCRIPTOR = 0xC0502100, 0xC0182101, 0x40082102, 0x40182103
-CONTINUE, AT_NUMBER = 1, 1
+CONTINUE = 1
 NOTIFICATION = struct.Struct("=QIIiIQ6Q")
 MAX_PATH_BYTES = 4096
 CALL_NAMES = {number: name for name, number in CALL_NUMBERS.items()}
@@ -104,9 +104,9 @@ class Call:
         except OSError:
             return None
 
-    def give_descriptor(self, descriptor: int, flags: int, number: int | None = None) -> int:
-        """Give the caller a duplicate of ``descriptor``, in place of its ``number`` if given. Returns its number."""
-        fields = (self._id, AT_NUMBER * (number is not None), descriptor, number or 0, flags & os.O_CLOEXEC)
+    def give_descriptor(self, descriptor: int, flags: int) -> int:
+        """Give the caller a duplicate of ``descriptor``. Returns its number."""
+        fields = (self._id, 0, descriptor, 0, flags & os.O_CLOEXEC)
         return call_kernel("ioctl", self._listener, ADD_DESCRIPTOR, struct.pack("=QIIII", *fields))
 
 

@@ -38,9 +38,6 @@ _NUMBERS = {
     "openat": (257, 56),
     "prctl": (157, 167),
     "seccomp": (317, 277),
-    "sendmmsg": (307, 269),
-    "sendmsg": (46, 211),
-    "sendto": (44, 206),
     "setsockopt": (54, 208),
     "socket": (41, 198),
     "unlink": (87, None),
@@ -57,19 +54,15 @@ CALL_NUMBERS = {
 
 def list_port_rules() -> list[Rule]:
     return [
-        *((name, (), NOTIFY) for name in ("bind", "listen", "connect")),
-        ("sendto", [(5, IF_ANY_BIT, ALL_BITS)], NOTIFY),  # Only a call with a destination, never a plain ``send``.
-        # Libraries that write to streams with these calls pass this flag, which has no meaning for datagrams.
-        ("sendmsg", [(2, IF_ANY_BIT, socket.MSG_NOSIGNAL)], ALLOW),
-        ("sendmmsg", [(3, IF_ANY_BIT, socket.MSG_NOSIGNAL)], ALLOW),
-        *((name, (), NOTIFY) for name in ("sendmsg", "sendmmsg")),
+        *((name, (), NOTIFY) for name in ("bind", "listen")),
         ("setsockopt", [(1, IF_EQUAL, socket.IPPROTO_IPV6), (2, IF_EQUAL, socket.IPV6_V6ONLY)], NOTIFY),
     ]
 
 
-def list_ipc_rules() -> list[Rule]:
+def list_ipc_rules(*, checks_sockets: bool) -> list[Rule]:
     """The flags select the calls of ``sem_open`` and ``shm_open``, so that other files are opened at full speed."""
-    rules: list[Rule] = [(name, (), NOTIFY) for name in ("bind", "connect", "link", "linkat", "unlink", "unlinkat")]
+    names = ("link", "linkat", "unlink", "unlinkat", *(("bind", "connect") if checks_sockets else ()))
+    rules: list[Rule] = [(name, (), NOTIFY) for name in names]
     for name, flags in (("open", 1), ("openat", 2)):
         rules.append((name, [(flags, IF_ANY_BIT, os.O_DIRECTORY | os.O_PATH)], ALLOW))
         rules.append((name, [(flags, IF_ANY_BIT, os.O_NOFOLLOW | os.O_EXCL)], NOTIFY))

@@ -10,7 +10,7 @@ from orchestrator.kubelet.runtime.process.interception import filters, local_ipc
 from orchestrator.kubelet.runtime.process.interception.calls import Call
 from orchestrator.kubelet.runtime.process.interception.exposure import ExposureWatch
 from orchestrator.kubelet.runtime.process.interception.ports import PodPorts
-from orchestrator.kubelet.runtime.process.interception.sockets import Address, CallerSocket, read_addresses
+from orchestrator.kubelet.runtime.process.interception.sockets import Address, CallerSocket, read_address
 from orchestrator.kubelet.runtime.process.shim_modules import socket
 
 TYPE_CHECKING = False
@@ -40,7 +40,7 @@ class Interceptor:
             pod.ports = PodPorts(spec["pod_address"], spec["public_ports"])
         self._rules = [
             *(filters.list_port_rules() if spec["pod_address"] else ()),
-            *(filters.list_ipc_rules() if self._landlock.get("local_ipc") else ()),
+            *(filters.list_ipc_rules(checks_sockets=self._landlock["deny_sockets"]) if self._landlock.get("local_ipc") else ()),
         ]
         self.watch: ExposureWatch | None = None
 
@@ -90,12 +90,11 @@ class Interceptor:
             if call.name in local_ipc.PATH_POSITIONS:
                 return local_ipc.access_shared_memory(call)
             if call.name in ("listen", "setsockopt"):
-                return self._handle_ip_socket(call, [])
-            addresses = read_addresses(call)
-            if addresses and addresses[0].family == socket.AF_UNIX:
-                return self._handle_unix_socket(call, addresses[0].packed[2:])
-            addresses = [address for address in addresses if address.host]
-            return self._handle_ip_socket(call, addresses) if addresses else None
+                return self._handle_ip_socket(call, None)
+            address = read_address(call)
+            if address.family == socket.AF_UNIX:
+                return self._handle_unix_socket(call, address.packed[2:])
+            return self._handle_ip_socket(call, address) if address.host and call.name == "bind" else None
         except PermissionError:
             if call.name in ("bind", "listen"):
                 self._watch_until(time.monotonic() + WATCH_SECONDS)
@@ -106,7 +105,7 @@ class Interceptor:
             return None  # The kernel reports the invalid pointer or descriptor.
 
     def _handle_unix_socket(self, call: Call, name: bytes) -> int | None:
-        if not self._landlock.get("deny_sockets") or call.name not in ("bind", "connect"):
+        if not self._landlock.get("deny_sockets"):
             return None
         names, is_abstract = self._pod.abstract_names, name.startswith(b"\0")
         if call.name == "connect" and is_abstract:
@@ -119,7 +118,7 @@ class Interceptor:
                 del names[next(iter(names))]
         return None
 
-    def _handle_ip_socket(self, call: Call, addresses: list[Address]) -> int | None:
+    def _handle_ip_socket(self, call: Call, address: Address | None) -> int | None:
         if (ports := self._pod.ports) is None:
             return None
         sock = CallerSocket(call)
@@ -128,10 +127,8 @@ class Interceptor:
                 ports.record_option(call, sock)
             elif call.name == "listen":
                 ports.listen(sock)
-            elif sock.protocol and call.name == "bind":
-                return ports.bind(sock, addresses[0])
-            elif sock.protocol:  # Only ``sendmmsg`` has several addresses, and the kernel always carries it out.
-                return [ports.send(call, sock, address) for address in addresses][-1]
+            elif sock.protocol and address is not None:
+                return ports.bind(sock, address)
         finally:
             sock.close()
         return None
