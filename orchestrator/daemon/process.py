@@ -30,12 +30,13 @@ from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.cluster.network.exposure import resolve_host_port_exposure
 from orchestrator.cluster.network.service_range import RangeArbiter, assign_service_range, has_process_range
 from orchestrator.cluster.network.switch.choice import choose_process_network, explain_shared_network
-from orchestrator.daemon.datadir import has_kept_pods, read_process_id
 from orchestrator.daemon.api_port import choose_port, save_port
 from orchestrator.daemon.datadir import (
     STOPPING,
     DaemonRecord,
+    has_kept_pods,
     process_start_ticks,
+    read_process_id,
     read_record,
     record_path,
     register_process,

@@ -33,7 +33,13 @@ class ServiceRangeGate(Actor):
     """This actor's ``start`` updates the default ServiceCIDR to ``service_cidr``, or raises ``SettingChangeError``."""
 
     def __init__(
-        self, store: Ref[StoreRequest], service_cidr: str, pods: IPv4Network | None, *, may_leave_loopback: bool = False, is_chosen: bool = False
+        self,
+        store: Ref[StoreRequest],
+        service_cidr: str,
+        pods: IPv4Network | None,
+        *,
+        may_leave_loopback: bool = False,
+        is_chosen: bool = False,
     ) -> None:
         self._is_chosen = is_chosen
         """Whether Podium has chosen the range, and so may have replaced it to suit the network of the pods."""

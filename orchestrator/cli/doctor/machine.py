@@ -12,12 +12,12 @@ from orchestrator.cli.status_view import format_bytes
 from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES
 from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.cluster.network.service_range import read_stored_ranges
+from orchestrator.cluster.network.switch.choice import explain_shared_network, has_switch
 from orchestrator.cluster.nodes.engine_advice import check_cgroup_controllers, check_storage_driver
 from orchestrator.cluster.nodes.engines import check_cri, check_docker, check_podman
-from orchestrator.cluster.network.switch.choice import explain_shared_network, has_switch
-from orchestrator.daemon.datadir import DataDirKind, inspect_data_dir
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, PODMAN_MARKER
 from orchestrator.daemon import datadir
+from orchestrator.daemon.datadir import DataDirKind, inspect_data_dir
 from orchestrator.daemon.runtime_choice import read_last_runtime
 from orchestrator.extras import format_install_command
 from orchestrator.kubelet.runtime.cri.address import is_installed

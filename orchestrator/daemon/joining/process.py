@@ -8,12 +8,19 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from orchestrator.cluster.network.switch.choice import choose_process_network
-from orchestrator.daemon.datadir import has_kept_pods, read_process_id
 from orchestrator.cluster.config import ClusterConfig, settings
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.host.loop import create_event_loop
-from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, record_path, register_process, write_record
+from orchestrator.cluster.network.switch.choice import choose_process_network
+from orchestrator.daemon.datadir import (
+    DaemonRecord,
+    has_kept_pods,
+    process_start_ticks,
+    read_process_id,
+    record_path,
+    register_process,
+    write_record,
+)
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.servers import refresh_addresses

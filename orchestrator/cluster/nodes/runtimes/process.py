@@ -14,12 +14,12 @@ from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
 from orchestrator.cluster.network.switch.choice import find_switch_range
 from orchestrator.cluster.network.switch.network import SwitchedNetwork
-from orchestrator.cluster.owner_labels import SWITCH_DIRECTORY
 from orchestrator.cluster.nodes.engines import describe_way_to_containers
 from orchestrator.cluster.nodes.node_settings import load_node_settings
 from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy, build_strictness_policy
 from orchestrator.cluster.nodes.runtimes.host import HostNodeFactory, NodeRuntime, PodBridge
 from orchestrator.cluster.nodes.stopping import PodStopOptions
+from orchestrator.cluster.owner_labels import SWITCH_DIRECTORY
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
 from orchestrator.kubelet.runtime.process.images import ImagePrograms, Program

@@ -20,7 +20,11 @@ from resource import RLIM_INFINITY, RLIMIT_CORE, setrlimit
 from orchestrator.kubelet.runtime.process.interception.interceptor import PodSockets
 from orchestrator.kubelet.runtime.process.interception.ports import NotKept
 from orchestrator.kubelet.runtime.process.isolation.landlock import SCOPES, restrict_scopes
-from orchestrator.kubelet.runtime.process.isolation.namespaces import enter_network_namespace, enter_pod_namespaces, start_pod_init
+from orchestrator.kubelet.runtime.process.isolation.namespaces import (
+    enter_network_namespace,
+    enter_pod_namespaces,
+    start_pod_init,
+)
 from orchestrator.kubelet.runtime.process.shim_modules import accept_connection, signal, socket
 from orchestrator.kubelet.runtime.process.shim_process import CHUNK, MARSHAL_VERSION, ShimProcess
 from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, children_of, environment_of, kill_tree

@@ -23,7 +23,9 @@ ShimContainerState = dict[str, Any]
 """A container's state from the shim: id, pid, ticks, started, finished (nanoseconds), code, signal, reason, message."""
 
 
-def build_python_command(module: str, function: str, *arguments: str, package: str = __name__.rpartition(".")[0]) -> list[str]:
+def build_python_command(
+    module: str, function: str, *arguments: str, package: str = __name__.rpartition(".")[0]
+) -> list[str]:
     """The command that calls a function of ``package``, by default this one, in a bare interpreter.
 
     The module is imported and not run as a file, so that Python caches its bytecode.

@@ -42,9 +42,7 @@ class ExposureWatch:
 
 def find_listener(root: int, pod_host: bytes, port: int) -> tuple[str, bytes] | None:
     """The socket and packed address of a pod's own TCP server: at ``pod_host``, or in a process below ``root``."""
-    servers = {
-        name: (host, user) for name, kind, host, number, user in iter_servers() if (kind, number) == (TCP, port)
-    }
+    servers = {name: (host, user) for name, kind, host, number, user in iter_servers() if (kind, number) == (TCP, port)}
     for name, (host, _) in servers.items():
         if host == pod_host:
             return name, host

@@ -40,7 +40,11 @@ class Interceptor:
             pod.ports = PodPorts(spec["pod_address"], spec["public_ports"])
         self._rules = [
             *(filters.list_port_rules() if spec["pod_address"] else ()),
-            *(filters.list_ipc_rules(checks_sockets=self._landlock["deny_sockets"]) if self._landlock.get("local_ipc") else ()),
+            *(
+                filters.list_ipc_rules(checks_sockets=self._landlock["deny_sockets"])
+                if self._landlock.get("local_ipc")
+                else ()
+            ),
         ]
         self.watch: ExposureWatch | None = None
 

@@ -5,11 +5,9 @@ because the kernel has chosen its port or because it names an address of the mac
 clients of this machine.
 """
 
-from orchestrator.kubelet.runtime.process.interception.calls import Call, try_call
+from orchestrator.kubelet.runtime.process.interception.calls import Call
 from orchestrator.kubelet.runtime.process.interception.sockets import (
-    ANY,
     ANY_V6,
-    LOCALHOST_V6,
     TCP,
     UDP,
     Address,

@@ -1,9 +1,6 @@
 """The IP socket to which a waiting call refers, and the addresses in such calls."""
 
-import errno
-import fcntl
 import os
-import struct
 import sys
 
 from orchestrator.kubelet.runtime.process.interception import filters
