@@ -144,7 +144,7 @@ def _resolve_config(config: ClusterConfig) -> ClusterConfig:
     data_dir, configured = config.data_dir, resolve_member_config(config)
     reserve = RangeArbiter(partial(list_other_data_dirs, data_dir)).reserve
     config = assign_service_range(configured, is_available=reserve)
-    if not has_kept_pods(data_dir) and read_process_id(data_dir) == os.getpid():  # Otherwise another daemon runs.
+    if not has_kept_pods(data_dir) and read_process_id(data_dir) in (None, os.getpid()):  # No other daemon runs.
         may_move = has_process_range(configured) and not config.member
         config = choose_process_network(config, reserve if may_move else None)
     return resolve_host_port_exposure(config)

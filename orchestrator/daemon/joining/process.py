@@ -106,7 +106,7 @@ async def serve_node(
         control.request_stop(signal.SIGINT)
 
     report_start_step(ready_fd, "starting the node")
-    if not has_kept_pods(data_dir) and read_process_id(data_dir) == os.getpid():  # Otherwise another daemon runs.
+    if not has_kept_pods(data_dir) and read_process_id(data_dir) in (None, os.getpid()):  # No other daemon runs.
         await asyncio.to_thread(choose_process_network, config)
     node = JoinedNode(data_dir, config, membership, leave_cluster)
     with explain_start_errors(node.system, data_dir, JoinError):
