@@ -15,7 +15,7 @@ from orchestrator.machine_network.router_state import RouterMode, RouterState, w
         ("docker", RouterMode.UNAVAILABLE, []),  # The finding about the router has the reason.
         ("docker", None, ["warning"]),
         ("cri", None, ["warning"]),
-        ("process", None, ["warning"]),
+        ("process", None, ["warning", "warning"]),
         ("", None, ["ok"]),
     ],
 )
@@ -27,7 +27,7 @@ def test_root_is_advised_only_for_a_cluster_without_a_network_container(tmp_path
         write_router_state(folder, RouterState(router_mode))
     findings = list(machine.check_network_without_root(runtime, tmp_path))
     assert [finding.severity for finding in findings] == severities
-    assert any("as root" in finding.remedy for finding in findings) == (severities == ["warning"])
+    assert any("as root" in finding.remedy for finding in findings) == ("warning" in severities)
 
 
 def test_root_is_told_to_install_nftables(tmp_path, monkeypatch):

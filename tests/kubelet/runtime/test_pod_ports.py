@@ -1,15 +1,19 @@
 """The sockets of pods that share the machine's network, on the real kernel, with a neighbour on a private LAN."""
 
 import asyncio
+import errno
 import os
 import socket
 import subprocess
 import sys
 from contextlib import contextmanager
+from ipaddress import IPv4Network
 
 import pytest
 
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.isolation.syscalls import call_kernel
+from orchestrator.kubelet.runtime.process.machine_servers import PodServerCheck
 from orchestrator.kubelet.runtime.runtime import HostPort, LogOptions, RunState
 from tests.kubelet.runtime.machine import BY_DEFAULT, LANDLOCK, NAMESPACES, NOTHING, UNMAPPED, needs_root
 from tests.kubelet.runtime_conformance import OTHER_UID, UID, read_log, run_container, wait_for_state
@@ -148,32 +152,21 @@ async def test_a_server_that_falls_back_from_a_taken_port_to_any_port_admits_onl
 
 
 async def test_an_ipv6_only_server_runs_beside_its_ipv4_twin_in_two_pods(machine):
-    twin = "s = create_server(('', 8080)); print(create_connection(('::1', 8080)).recv(99).decode())"
     for uid in (UID, OTHER_UID):
         container_id, ip, _ = await start_server(machine, "tcp", "::", "8080", "only", uid=uid)
-        assert await run_python(machine, container_id, twin) == ip
+        assert await run_python(machine, container_id, "print(create_server(('', 8080)).getsockname()[0])") == ip
 
 
 @pytest.mark.parametrize("forbidden", ["", "pidfd_getfd"])
-@pytest.mark.parametrize(
-    ("protocol", "program"),
-    [
-        ("tcp", "s = socket(); s.connect(('localhost', 8080))"),
-        ("tcp", "s = create_connection(('::1', 8080), timeout=9)"),
-        ("udp", "s = socket(type=SOCK_DGRAM); s.connect(('127.0.0.1', 8080)); s.send(b'?')"),
-        ("udp", "s = socket(type=SOCK_DGRAM); s.sendmsg([b'?'], [], 0, ('127.0.0.1', 8080))"),
-        ("udp", "s = socket(type=SOCK_DGRAM); s.sendto(b'?', ('127.0.0.1', 8080))"),
-    ],
-)
-async def test_another_container_of_the_pod_reaches_the_server_at_localhost(machine, protocol, program, forbidden):
+async def test_another_container_of_the_pod_reaches_the_server_at_the_address_of_the_pod(machine, forbidden):
     if forbidden:
         forbid(machine, forbidden)
-    _, ip, _ = await start_server(machine, protocol, "::", "8080")
+    _, ip, _ = await start_server(machine, "tcp", "::", "8080")
     sidecar_id = await run_container(machine.kit, name="sidecar")
-    assert await run_python(machine, sidecar_id, f"{program}; print(s.recv(99).decode())") == ip
+    assert await run_python(machine, sidecar_id, f"print(create_connection(('{ip}', 8080)).recv(99).decode())") == ip
 
 
-async def test_other_ports_of_localhost_are_those_of_the_machine(machine):
+async def test_localhost_is_that_of_the_machine(machine):
     container_id, _, _ = await start_server(machine, "tcp", "0.0.0.0", "8080")
     with socket.create_server(("127.0.0.1", 9090)):
         program = "print(create_connection(('127.0.0.1', 9090)).getpeername())"
@@ -186,20 +179,6 @@ async def test_a_command_is_kept_on_the_address_of_the_pod_and_sees_the_errors_o
     assert "Address already in use" in await run_python(machine, container_id, "create_server(('', 8080))")
 
 
-@pytest.mark.parametrize(
-    ("program", "output"),
-    [
-        ("second = create_server(('::1', 8080), family=AF_INET6)", ""),
-        ("try: create_server(('127.0.0.1', 8080))\nexcept OSError as error: print(error.errno)", "98\n"),
-    ],
-    ids=["ipv6", "probe"],
-)
-async def test_localhost_leads_to_the_server_after_another_socket_has_asked_for_its_port(machine, program, output):
-    container_id, ip, _ = await start_server(machine, "tcp", "0.0.0.0", "8080")
-    program += "\nprint(create_connection(('127.0.0.1', 8080), 9).recv(99).decode())"
-    assert await run_python(machine, container_id, program) == output + ip
-
-
 @pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
 async def test_a_server_on_localhost_takes_the_port_of_a_closed_server(machine, host):
     program = f"""
@@ -209,26 +188,23 @@ print(create_connection(('{host}', 8080)).getpeername()[0])"""
     assert await run_python(machine, await machine.start_pod(), program) == host
 
 
-async def test_a_connection_to_a_busy_server_goes_on_after_a_signal_that_restarts_calls(machine):
+@pytest.mark.parametrize("means", [NAMESPACES, NOTHING])
+async def test_signals_do_not_change_the_result_of_a_connection(machine):
     program = """
-import signal, threading
-server = create_server(('', 8080), backlog=0)
-first = create_connection(('127.0.0.1', 8080))
-signal.signal(signal.SIGALRM, lambda *_: None); signal.siginterrupt(signal.SIGALRM, False)
-threading.Timer(0.5, server.accept).start(); signal.setitimer(signal.ITIMER_REAL, 0.1, 0.1)
-print(socket().connect_ex(('127.0.0.1', 8080))); signal.setitimer(signal.ITIMER_REAL, 0)"""
-    assert await run_python(machine, await machine.start_pod(), program) == "0"
+import signal
+signal.signal(signal.SIGALRM, lambda *_: None); signal.setitimer(signal.ITIMER_REAL, 0.001, 0.001)
+print({socket().connect_ex(('127.0.0.1', 9)) for _ in range(3000)}); signal.setitimer(signal.ITIMER_REAL, 0)"""
+    assert await run_python(machine, await machine.start_pod(pod=BY_DEFAULT), program) == f"{{{errno.ECONNREFUSED}}}"
 
 
-@pytest.mark.parametrize("port", [0, 7070])
 @pytest.mark.parametrize("call", ["tcp", "udp", "sendto"])
-async def test_a_client_that_binds_its_socket_reaches_the_neighbour(machine, lan, call, port):
+async def test_a_client_that_binds_its_socket_to_any_port_reaches_the_neighbour(machine, lan, call):
     with enter_network(lan):
         server = open_socket("tcp" if call == "tcp" else "udp")
     program = f"""
 import select
 s, epoll, peer = socket(type=SOCK_STREAM if '{call}' == 'tcp' else SOCK_DGRAM), select.epoll(), ('{NEIGHBOUR}', 53)
-s.bind(('', {port})); epoll.register(s, select.EPOLLIN)
+s.bind(('', 0)); epoll.register(s, select.EPOLLIN)
 s.sendto(b'?', peer) if '{call}' == 'sendto' else (s.connect(peer), s.send(b'?'))
 print(len(epoll.poll(9)), s.recv(99).decode()); epoll.unregister(s)"""
 
@@ -246,13 +222,46 @@ print(len(epoll.poll(9)), s.recv(99).decode()); epoll.unregister(s)"""
         assert (await asyncio.gather(client, asyncio.to_thread(answer)))[0] == "1 hello"
 
 
-async def test_a_udp_server_that_sends_to_one_machine_does_not_serve_the_others(machine, lan):
-    await machine.start_pod()
-    program = SERVE.replace("print(", "server.sendto(b'?', ('192.0.2.9', 53)); print(")
-    container_id = await run_container(machine.kit, "/usr/bin/python3", "-c", program, "udp", "", "8080", name="server")
-    await wait_until(lambda: read_log(machine.kit, container_id, LogOptions()), description="the port")
-    assert fetch("udp", "127.0.0.1", 8080)
-    assert not reaches(lan, "udp", 8080)
+@contextmanager
+def run_server_of_machine(protocol, host):
+    command = ["/usr/bin/python3", "-c", SERVE, protocol, host, "8080"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as server:
+        server.stdout.readline()
+        try:
+            yield
+        finally:
+            server.kill()
+
+
+@pytest.mark.parametrize(("protocol", "host"), [("tcp", "127.0.0.1"), ("tcp", "::"), ("udp", "0.0.0.0")])
+async def test_a_container_waits_while_another_program_has_a_declared_port(machine, protocol, host):
+    with run_server_of_machine(protocol, host), pytest.raises(RuntimeFailure, match="port 8080 of .*pasta"):
+        await machine.start_pod(pod={"declared_ports": ((protocol.upper(), 8080),)})
+    await run_container(machine.kit)
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "0.0.0.0"])
+async def test_no_container_waits_for_the_port_of_another_pod_or_of_the_daemon(machine, host):
+    await start_server(machine, "tcp", host, "8080", pod={"host_network": True})
+    with socket.create_server((host, 8443)):
+        container_id = await machine.start_pod(OTHER_UID, pod={"declared_ports": (("TCP", 8080), ("TCP", 8443))})
+    assert await machine.run_script(container_id, "echo runs") == "runs\n"
+
+
+@pytest.mark.parametrize(("protocol", "kind"), [("tcp", socket.SOCK_STREAM), ("udp", socket.SOCK_DGRAM)])
+async def test_a_server_on_all_addresses_counts_only_for_the_pod_that_has_it(machine, protocol, kind):
+    (machine.home / "nodes").mkdir()
+    (machine.home / "nodes/node").symlink_to(machine.data_dir)
+    servers = PodServerCheck(machine.home, IPv4Network("127.16.0.0/18"))
+    await machine.start_pod(OTHER_UID)
+    silent_ip = (await machine.kit.runtime.observe(OTHER_UID)).sandbox.ip
+    with run_server_of_machine(protocol, "::"), pytest.raises(ConnectionRefusedError):
+        await servers.check(silent_ip, 8080, kind)
+    public = {"ports": (HostPort(8080, 8080, protocol.upper(), "0.0.0.0"),)}
+    _, ip, _ = await start_server(machine, protocol, "0.0.0.0", "8080", pod=public)
+    await servers.check(ip, 8080, kind)
+    with pytest.raises(ConnectionRefusedError):
+        await servers.check(silent_ip, 8080, kind)
 
 
 @pytest.mark.parametrize(

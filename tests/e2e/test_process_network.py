@@ -1,0 +1,154 @@
+"""The network of an ordinary user's process pods: their own with pasta, and otherwise the machine's."""
+
+import json
+import os
+import shlex
+
+import pytest
+
+from tests.e2e.daemon import CommandFailed
+from tests.e2e.process_machine import UP, build_pod, build_service, start_process_machine
+from tests.e2e.releases import extract_release
+
+pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")]
+LAST_SHARED_RELEASE = "629cf431"
+CURL = "curl -sS -m 5"
+FOREVER = "exec sleep 3600"
+COUNT_HELPERS = "pgrep -fc '[s]witch.program|^[p]as(ta|st)' || true"
+
+
+def serve(text, port, host="0.0.0.0"):
+    program = f"""
+import os, socket
+server = socket.create_server(("{host}", {port}))
+while True:
+    with server.accept()[0] as client:
+        if client.recv(999):
+            client.send(os.path.expandvars("HTTP/1.0 200 OK\\r\\n\\r\\n{text}").encode())"""
+    return f"exec /usr/bin/python3 -c {shlex.quote(program)}"
+
+
+def run_in(machine, pod, script):
+    return machine.run(f"podium exec {pod} -c c0 -- sh -c {shlex.quote(script)}")
+
+
+def wait_in(machine, pod, script):
+    return machine.wait(f"podium exec {pod} -c c0 -- sh -c {shlex.quote(script)}")
+
+
+@pytest.fixture
+def machine():
+    with start_process_machine() as machine:
+        yield machine
+
+
+@pytest.fixture(scope="module")
+def switched():
+    """Two replicas with a sidecar on the port of a server of the machine, and a client."""
+    with start_process_machine() as machine:
+        machine.start_in_background(serve("machine", 6379, "127.0.0.1"))
+        assert "share the machine's network" not in machine.run(UP)
+        replica = serve("$POD_NAME", 80), serve("sidecar of $POD_NAME", 6379, "127.0.0.1")
+        pods = [build_pod(name, *replica, ports=[80, 6379]) for name in ("web1", "web2")]
+        machine.apply(*pods, build_pod("client", FOREVER), build_service("web", 80, 80, type="NodePort"))
+        machine.run("podium wait pods --all --for condition=Ready --timeout 2m")
+        yield machine
+
+
+def test_each_replica_reaches_its_own_sidecar_at_localhost(switched):
+    for name in ("web1", "web2"):
+        assert wait_in(switched, name, f"{CURL} localhost:6379") == f"sidecar of {name}"
+    with pytest.raises(CommandFailed, match="Failed to connect"):
+        run_in(switched, "client", f"{CURL} localhost:6379")
+
+
+def test_a_pod_reaches_the_api_services_other_pods_and_the_machine(switched):
+    assert wait_in(switched, "client", f"{CURL} web") in ("web1", "web2")
+    assert wait_in(switched, "client", f"{CURL} {switched.get('pod/web2', '.status.podIP')}") == "web2"
+    assert run_in(switched, "client", f"{CURL} host.docker.internal:6379") == "machine"
+    authority = "--cacert /var/run/secrets/kubernetes.io/serviceaccount/ca.crt"
+    urls = "https://$KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT/livez https://kubernetes.default.svc/livez"
+    assert run_in(switched, "client", f"{CURL} {authority} {urls}") == "okok"
+
+
+def test_the_machine_reaches_a_node_port_and_forwards_a_port_to_the_localhost_of_a_pod(switched):
+    node_port = switched.get("service/web", ".spec.ports[0].nodePort")
+    assert switched.wait(f"{CURL} 127.0.0.1:{node_port}") in ("web1", "web2")
+    switched.start_in_background("podium port-forward pod/web1 7000:6379")
+    assert switched.wait(f"{CURL} 127.0.0.1:7000") == "sidecar of web1"
+
+
+@pytest.mark.nightly
+def test_a_pod_with_the_host_network_reaches_the_machine_and_the_api(switched):
+    switched.start_pod("host", FOREVER, hostNetwork=True, dnsPolicy="ClusterFirstWithHostNet")
+    script = f"{CURL} -k localhost:6379 https://$KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT/livez"
+    assert run_in(switched, "host", script) == "machineok"
+
+
+@pytest.mark.nightly
+def test_pods_get_their_network_back_after_the_switch_and_pasta_were_killed(switched):
+    state = json.loads((switched.data_dir / "switch/processes.json").read_text())
+    helpers = [state["switch"], *(pod["pasta"] for pod in state["pods"].values())]
+    switched.run(f"kill -KILL {' '.join(str(helper['process']['pid']) for helper in helpers)}")
+    assert wait_in(switched, "client", f"{CURL} web") in ("web1", "web2")
+    assert wait_in(switched, "client", f"{CURL} host.docker.internal:6379") == "machine"
+
+
+def test_the_network_outlives_the_daemon_and_ends_with_the_pods(machine):
+    machine.run(UP)
+    machine.apply(build_service("web", 80, 80))
+    machine.start_pod("web", serve("web", 80))
+    peer = machine.get("pod/web", ".status.podIP")
+    wait_in(machine, "web", f"{CURL} {peer}")
+    machine.start_pod("watcher", f"while sleep 0.1; do {CURL} {peer} 2>&1; echo; done")
+    machine.run("podium down --keep-containers")
+    machine.run(UP)
+    assert wait_in(machine, "watcher", f"{CURL} web") == "web"
+    assert set(machine.run("podium logs watcher").split()) == {"web"}
+    assert set(machine.get("pods", "..restartCount").split()) == {"0"}
+    machine.run("podium down --grace-period 0")
+    assert machine.run(COUNT_HELPERS) == "0\n"
+
+
+@pytest.mark.nightly
+def test_down_ends_the_switch_and_pasta_of_a_killed_daemon(machine):
+    machine.run(UP)
+    machine.start_pod("client", FOREVER)
+    assert machine.run(COUNT_HELPERS) == "2\n"
+    machine.run(f"kill -KILL {json.loads((machine.data_dir / 'process.json').read_text())[0]}")
+    machine.run("podium down --grace-period 0")
+    assert machine.run(COUNT_HELPERS) == "0\n"
+
+
+def test_a_shared_network_is_reported_and_no_server_of_the_machine_stands_in_for_a_pod(machine):
+    machine.deny_pasta()
+    machine.start_in_background(serve("machine", 8000))
+    for output in (machine.run(UP), machine.run("podium doctor || true")):
+        assert "because pasta cannot open /dev/net/tun" in output
+    machine.apply(build_pod("waiting", FOREVER, ports=[8000]), build_service("silent", 9000, 8000))
+    machine.start_pod("silent", FOREVER)
+    machine.wait("podium get pod waiting | grep PortInUse")
+    machine.wait("podium get endpointslices | grep 'silent.*127\\.'")
+    result = machine.run(f"{CURL} {machine.get('service/silent', '.spec.clusterIP')}:9000 2>&1 || true")
+    assert result.startswith("curl: ")
+
+
+@pytest.mark.nightly
+def test_pods_of_an_earlier_release_go_on_and_get_their_own_network_at_the_next_full_start(machine):
+    (old_tree := machine.user.home / "old").mkdir()
+    machine.run(f"PYTHONPATH={extract_release(LAST_SHARED_RELEASE, old_tree)}:$PYTHONPATH; {UP}")
+    machine.apply(build_service("web", 9000, 8080))
+    machine.start_pod("web", serve("old", 8080), FOREVER)
+    address = f"{machine.get('service/web', '.spec.clusterIP')}:9000"
+    machine.run("podium down --keep-containers")
+    assert "run `podium down`, and start the cluster again" in machine.run(UP)
+    machine.start_pod("client", FOREVER)
+    assert wait_in(machine, "client", f"{CURL} {address}") == run_in(machine, "web", f"{CURL} localhost:8080") == "old"
+    assert set(machine.get("pods", "..restartCount").split()) == {"0"}
+    machine.run("podium down --grace-period 0")
+    machine.run(UP)
+    assert wait_in(machine, "client", f"{CURL} web:9000") == "old"
+    machine.run("podium down --grace-period 0")
+    machine.deny_pasta()
+    machine.run(UP)
+    assert wait_in(machine, "client", f"{CURL} $WEB_SERVICE_HOST:9000") == "old"
