@@ -76,8 +76,9 @@ class ClusterConfig:
     pod_cidr: str = ""
     """The range of the pod addresses on this machine, with an optional second range for IPv6.
 
-    By default, a daemon that runs as root chooses an unused network, and other process pods get loopback addresses. A
-    range in 127.0.0.0/8 always means loopback. Pods in Docker's default network keep that network's range.
+    By default, a daemon that runs as root chooses an unused network, and so does another with pasta. Other process
+    pods get loopback addresses. A range in 127.0.0.0/8 always means loopback. Pods in Docker's default network keep
+    that network's range.
     """
     load_balancer_addresses: str = ""
     """The IPv4 addresses at which other machines reach Services of type LoadBalancer.

@@ -17,7 +17,7 @@ class ProcessMachine(PodmanMachine):
         subprocess.run([*self.enter, "chmod", "600", "/dev/net/tun"], check=True)
 
     def start_in_background(self, command):
-        self.run(f"{command} >/dev/null 2>&1 &")
+        self.run(f"exec >/dev/null 2>&1; {command} &")
 
     def start_pod(self, name, *scripts, ports=(), **spec):
         self.apply(build_pod(name, *scripts, ports=ports, **spec))
