@@ -188,7 +188,6 @@ print(create_connection(('{host}', 8080)).getpeername()[0])"""
     assert await run_python(machine, await machine.start_pod(), program) == host
 
 
-@pytest.mark.parametrize("means", [NAMESPACES, NOTHING])
 async def test_signals_do_not_change_the_result_of_a_connection(machine):
     program = """
 import signal
@@ -225,7 +224,7 @@ print(len(epoll.poll(9)), s.recv(99).decode()); epoll.unregister(s)"""
 @contextmanager
 def run_server_of_machine(protocol, host):
     command = ["/usr/bin/python3", "-c", SERVE, protocol, host, "8080"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE) as server:
+    with subprocess.Popen(command, stdout=subprocess.PIPE, env={"POD_IP": "machine"}) as server:
         server.stdout.readline()
         try:
             yield
