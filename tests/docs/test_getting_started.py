@@ -11,6 +11,7 @@ import pytest
 
 from tests.docs.pages import EXPECTED_OUTPUT, PAGES, ROOT, build_script, check_output, run_script
 from tests.e2e.ordinary import UID, ordinary_user
+from tests.e2e.process_machine import start_process_machine
 
 LONG_PAGES = ("find-operator-bugs.md",)
 TOUR = "tour.md"
@@ -52,3 +53,13 @@ def test_the_tour_works_without_docker_and_root():
     assert 'event="daemon stopped"' in output
     warnings = set(re.findall(r'level=(?:warning|error) event="([^"]*)"(?! pod=)', output))
     assert not warnings, "only the pods that fail on purpose may cause warnings"
+
+
+@pytest.mark.nightly
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
+def test_the_tour_works_with_pasta():
+    with start_process_machine() as machine:
+        shutil.copytree(ROOT / "examples", machine.user.home / "examples")
+        output = machine.run(f"exec 2>&1\n{build_script(TOUR, install=False)}", timeout=900)
+    check_output(TOUR, output)
+    assert "share the machine's network" not in output

@@ -12,7 +12,13 @@ import msgspec
 
 from actors.patterns.tasks import BackgroundTasks
 from orchestrator.cluster.network.switch import links
-from orchestrator.cluster.network.switch.processes import Process, start_pasta, start_switch
+from orchestrator.cluster.network.switch.processes import (
+    NEW_SOCKET_FILE,
+    SOCKET_FILE,
+    Process,
+    start_pasta,
+    start_switch,
+)
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime.process.addresses import AddressAllocator
 from orchestrator.kubelet.runtime.process.bridge import format_resolv_conf
@@ -92,8 +98,12 @@ class Switchboard:
     def _provide_switch(self) -> Process:
         if (switch := self._state.switch) is None or not _keep_if_usable(switch):
             switch = self._state.switch = _Helper(start_switch(self._folder))
-            self._set_up(switch, partial(links.create_bridge, switch.process.pid, self._services))
+            self._set_up(switch, partial(self._open_switch, switch.process.pid))
         return switch.process
+
+    def _open_switch(self, pid: int) -> None:
+        links.create_bridge(pid, self._services)
+        (self._folder / NEW_SOCKET_FILE).replace(self._folder / SOCKET_FILE)
 
     def _set_up(self, helper: _Helper, configure: Callable[[], None]) -> None:
         """The process is recorded first, so that the next daemon ends it if this one is killed meanwhile."""

@@ -16,7 +16,9 @@ from orchestrator.kubelet.runtime.process.isolation.syscalls import call_kernel
 from orchestrator.kubelet.runtime.process.shim_client import build_python_command
 from orchestrator.kubelet.runtime.process.shim_tree import start_ticks
 
-SOCKET_FILE = "socket"
+SOCKET_FILE, NEW_SOCKET_FILE = "socket", "socket.new"
+"""The switch listens at the second name until it has its addresses. Before that, ``bind`` would accept any address,
+but replies would not come from there."""
 TAP_INTERFACE = "tap0"
 MACHINE_ADDRESS = "169.254.1.2"
 """The gateway of each pod, which pasta translates to the machine's 127.0.0.1."""
@@ -56,7 +58,7 @@ class Process(msgspec.Struct, frozen=True):
 
 def start_switch(folder: Path) -> Process:
     """Raises ``OSError``."""
-    path = folder.absolute() / SOCKET_FILE
+    path = folder.absolute() / NEW_SOCKET_FILE
     path.unlink(missing_ok=True)
     command = build_python_command("program", "main", str(path), package=__name__.rpartition(".")[0])
     return _start("the switch", command, path.exists)
