@@ -24,7 +24,7 @@ class ProcessMachine(PodmanMachine):
         self.run(f"podium wait pod/{name} --for condition=Ready --timeout 2m")
 
     def get(self, resource, path):
-        return self.run(f"podium get {resource} -o 'jsonpath={{{path}}}'")
+        return self.run(f"podium get {resource} -o 'jsonpath={{{path}}}'").strip()
 
 
 def build_pod(name, *scripts, ports=(), **spec):
