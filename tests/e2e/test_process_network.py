@@ -111,12 +111,12 @@ def test_the_network_outlives_the_daemon_and_ends_with_the_pods(machine):
 
 
 @pytest.mark.nightly
-def test_down_ends_the_switch_and_pasta_of_a_killed_daemon(machine):
+def test_reset_ends_the_switch_and_pasta_of_a_killed_daemon(machine):
     machine.run(UP)
     machine.start_pod("client", FOREVER)
     assert machine.run(COUNT_HELPERS) == "2\n"
     machine.run(f"kill -KILL {json.loads((machine.data_dir / 'process.json').read_text())[0]}")
-    machine.run("podium down --grace-period 0")
+    machine.run("podium reset --yes")
     assert machine.run(COUNT_HELPERS) == "0\n"
 
 
