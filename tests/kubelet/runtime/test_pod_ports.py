@@ -234,7 +234,7 @@ def run_server_of_machine(protocol, host):
 
 @pytest.mark.parametrize(("protocol", "host"), [("tcp", "127.0.0.1"), ("tcp", "::"), ("udp", "0.0.0.0")])
 async def test_a_container_waits_while_another_program_has_a_declared_port(machine, protocol, host):
-    with run_server_of_machine(protocol, host), pytest.raises(RuntimeFailure, match="port 8080 of .*pasta"):
+    with run_server_of_machine(protocol, host), pytest.raises(RuntimeFailure, match=r"port 8080 of .*pasta"):
         await machine.start_pod(pod={"declared_ports": ((protocol.upper(), 8080),)})
     await run_container(machine.kit)
 
