@@ -2,7 +2,9 @@
 
 import shutil
 import subprocess
+from collections.abc import Sequence
 from contextlib import contextmanager
+from typing import Any
 
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.ordinary import ROOT, ordinary_user
@@ -27,9 +29,9 @@ class ProcessMachine(PodmanMachine):
         return self.run(f"podium get {resource} -o 'jsonpath={{{path}}}'").strip()
 
 
-def build_pod(name, *scripts, ports=(), **spec):
+def build_pod(name: str, *scripts: str, ports: Sequence[int] = (), **spec: Any) -> dict[str, Any]:
     """A pod with a container for each script. Its label ``app`` is its name without a number."""
-    containers = [
+    containers: list[dict[str, Any]] = [
         {"name": f"c{index}", "image": "podium/sh", "command": ["sh", "-c", script]}
         for index, script in enumerate(scripts)
     ]
@@ -42,7 +44,7 @@ def build_pod(name, *scripts, ports=(), **spec):
     }
 
 
-def build_service(app, port, target, **spec):
+def build_service(app: str, port: int, target: int, **spec: Any) -> dict[str, Any]:
     spec = {"selector": {"app": app}, "ports": [{"port": port, "targetPort": target}], **spec}
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": app}, "spec": spec}
 
