@@ -264,7 +264,8 @@ class ConfigBuilder:
         return [{"metadata": {"name": "kubernetes"}, "spec": direct_spec}, *other_services]
 
     async def _build_mounts(self, pod: Pod, spec: Object, container: Object, env: dict[str, str]) -> tuple[Mount, ...]:
-        mounts = []
+        mounts: list[Mount] = []
+        inner_mounts: list[Mount] = []
         volumes = {volume["name"]: volume for volume in spec.get("volumes") or ()}
         for mount in container.get("volumeMounts") or ():
             source = await self._volumes.find_path(pod, spec, mount["name"])
@@ -288,7 +289,10 @@ class ConfigBuilder:
                     str(source), target, read_only, propagation, bool(relative_path), is_generated, relabel, recursive
                 )
             )
-        return tuple(mounts)
+            if not relative_path:
+                inner = await self._volumes.list_inner_mounts(spec, volumes[mount["name"]], source)
+                inner_mounts += _build_inner_mounts(mounts[-1], inner, container["volumeMounts"])
+        return (*mounts, *inner_mounts)
 
     async def _build_hosts_mount(
         self, pod: Pod, spec: Object, container: Object, sandbox: Sandbox | None
@@ -309,6 +313,17 @@ class ConfigBuilder:
 
     def get_placement(self, pod: Pod, sandbox: Sandbox | None = None) -> PodPlacement:
         return pod_placement(self._config, self._machine, pod, sandbox)
+
+
+def _build_inner_mounts(outer: Mount, sources: dict[str, Path], declared: list[Object]) -> list[Mount]:
+    """The mounts that complete a volume. They give way to the container's own mounts inside that volume."""
+    root = Path(outer.target)
+    own = [path for mount in declared if root in (path := Path("/", mount["mountPath"])).parents]
+    return [
+        Mount(str(source), str(root / name), outer.read_only)
+        for name, source in sources.items()
+        if not any(map((root / name).is_relative_to, own))
+    ]
 
 
 def _is_api_service(service: Object) -> bool:

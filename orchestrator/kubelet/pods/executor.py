@@ -70,7 +70,7 @@ from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 from orchestrator.kubelet.support import unenforced_fields, unsupported_fields
 from orchestrator.kubelet.volumes.desired_state import list_volume_names, select_desired_volumes, select_volumes
 from orchestrator.kubelet.volumes.mount_options import describe_ignored_options
-from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, MountProvider, VolumeManager
+from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, LocalVolumeManager, MountProvider, VolumeManager
 from orchestrator.occurrences import log_occurrence
 
 if TYPE_CHECKING:
@@ -282,6 +282,12 @@ class ActionExecutor:
             await check_volumes(
                 pod_state.pod(), obj["spec"], sources, partial(iter_earlier_pods, pod_state, self._pod_states)
             )
+        elif (
+            sources is not None
+            and isinstance(self._volume_manager, LocalVolumeManager)
+            and pod_state.observed.is_stopped()
+        ):
+            await self._volume_manager.remove_secrets(pod_state)  # An earlier start may have put them on the disk.
         await self._volume_manager.prepare_volumes(pod_state.pod(), obj)
         pod_state.observed.volumes_ready = True
         pod_state.observed.failure = None

@@ -179,6 +179,10 @@ class ObservedPod(msgspec.Struct, gc=False):
         """Whether any container runs."""
         return any(container.state is RunState.RUNNING for container in self.containers.values())
 
+    def is_stopped(self) -> bool:
+        """Whether neither the sandbox nor a container runs."""
+        return not (self.sandbox is not None and self.sandbox.ready) and not self.has_running_container()
+
     def is_running(self, name: str) -> bool:
         container = self.containers.get(name)
         return container is not None and container.state is RunState.RUNNING

@@ -55,6 +55,7 @@ class HostVolumeManager:
     async def prepare_volumes(self, pod: Pod, obj: Object) -> None:
         logins = partial(self._find_logins, pod.metadata.namespace, obj["spec"])
         placement, on_disk = self._builder.get_placement(pod), await self._builder.needs_secrets_on_disk(pod)
+        self._ended_pods.discard(pod.uid)
         await self._volumes.keep_earlier_host_paths(obj)
         await self._volumes.prepare(pod, obj["spec"], placement, logins, secrets_on_disk=on_disk)
 

@@ -1,7 +1,8 @@
 """Gives a node of ``podium kind`` its own files for ``hostPath`` and ``local`` volumes. Blocking.
 
 Scripts for kind treat a node as disposable. Outside ``extraMounts``, a path that pods can write is therefore in the
-node's directory. A pod that only reads sees the machine's path, as monitoring agents need, until the node has its own.
+node's directory. So is a path that pods only read, except for the machine's system directories, which monitoring agents
+need. A reader of ``/`` gets the node's directory, with those directories mounted into it.
 
 Up to Podium 0.7, all paths were the machine's. A cluster from then keeps the paths that its pods and PersistentVolumes
 had at the upgrade. It refuses other paths that have files, because an empty directory may take the place of data.
@@ -11,6 +12,7 @@ import os
 import re
 import threading
 from collections.abc import Sequence
+from contextlib import suppress
 from enum import IntEnum
 from pathlib import Path
 
@@ -37,8 +39,18 @@ SYSTEM_TREES = (
     *("/run/log", "/run/udev", "/var/log/journal", "/var/lib/docker"),
 )
 """Add-ons read these, often without ``readOnly``. They get the machine's files, read-only."""
+ROOT_TREES = (
+    *("/bin", "/boot", "/etc", "/gnu/store", "/lib", "/lib32", "/lib64", "/nix/store", "/proc", "/sbin", "/sys"),
+    *("/usr", "/run/log", "/run/systemd/resolve", "/run/udev", "/var/log/journal"),
+    *("/var/lib/dbus", "/var/lib/dpkg", "/var/lib/rpm"),
+)
+"""The directories of the machine that a pod sees if it only reads one of their parents. None has files of users."""
+READABLE_TREES = (*(tree for tree in ROOT_TREES if tree != "/proc"), *SYSTEM_TREES, "/var/log")
+"""A pod that only reads a path in one of these gets the machine's, until the node has its own."""
+USER_MEMORY = ("/dev/shm", "/dev/mqueue")
+"""The node's own directories cover these in the machine's ``/dev``."""
 SYSTEM_FOLDERS = ("/", "/dev", "/etc", "/lib", "/run", "/usr", "/var", "/var/lib", "/var/run")
-"""A pod that only reads one of these means the machine's, although the node has it as the parent of other paths."""
+"""The node has these as the parents of other paths, so they never hide the machine's system directories."""
 STANDARD_FOLDERS = dict.fromkeys((*SYSTEM_FOLDERS, "/home", "/media", "/mnt", "/opt", "/root", "/srv"), 0o755) | (
     dict.fromkeys(("/tmp", "/var/tmp", "/dev/shm"), 0o1777)
 )
@@ -105,9 +117,35 @@ class NodeFiles:
         normal = _normalize(path)
         if find_mapping(self._mappings, path) or str(normal) in self._record.machine_paths:
             return False
-        if any(map(normal.is_relative_to, SYSTEM_TREES)):
-            return not is_missing(normal) and is_missing(self._get_own_path(normal))
-        return normal.parent == Path("/etc") and os.path.isfile(normal) and is_missing(self._get_own_path(normal))
+        is_shared = _is_in(normal, SYSTEM_TREES) or (normal.parent == Path("/etc") and os.path.isfile(normal))
+        return is_shared and _is_system_path(normal) and not self._has_own(normal)
+
+    def list_inner_mounts(self, path: str, place: Path, access: Access) -> dict[str, Path]:
+        """What to mount into the volume ``path``, which is at ``place``. The keys are relative to the volume."""
+        normal = _normalize(path)
+        if place == Path("/dev"):
+            covered = [Path(folder) for folder in USER_MEMORY if os.path.isdir(folder) and not os.path.islink(folder)]
+            return {folder.name: self._create_own_folder(folder) for folder in covered}
+        if access or place != self._get_own_path(normal):
+            return {}
+        mounts = {}
+        for tree in map(Path, ROOT_TREES):
+            if (own := self._get_own_path(tree)).is_relative_to(place) and os.path.isdir(tree):
+                with suppress(PermissionError):  # A container has created the parent as another user.
+                    self._create_own_folder(tree)
+                    mounts[str(own.relative_to(place))] = tree
+        return mounts
+
+    def _create_own_folder(self, path: Path) -> Path:
+        own = _require_inside(path, self._get_own_path(path), self._root)
+        self._create_standard_folders(path)
+        own.mkdir(parents=True, exist_ok=True)
+        return own
+
+    def _has_own(self, path: Path) -> bool:
+        """The mount points of ``list_inner_mounts`` do not count."""
+        own = self._get_own_path(path)
+        return _has_files(own) if str(path) in (*ROOT_TREES, "/var/log") else not is_missing(own)
 
     def _get_own_path(self, path: Path) -> Path:
         return self._root / re.sub(r"^/(var/(?=run(/|$)))?", "", str(path))  # /var/run is a link to /run.
@@ -118,13 +156,14 @@ class NodeFiles:
             return path
         if self._record.upgraded_at and (substitute := self._substitutes.resolve(path, "")) != path:
             return _require_inside(path, substitute, self._data_dir)
-        if not access and not is_missing(path) and (str(path) in SYSTEM_FOLDERS or is_missing(own)):
+        if not access and _is_system_path(path) and (str(path) in SYSTEM_FOLDERS or not self._has_own(path)):
             return path
         for mapping in self._mappings if access else ():
             if Path(mapping.node_path).is_relative_to(path):
                 remedy = f"mount {mapping.node_path} itself, or set readOnly"
                 raise _build_error(path, f"contains the extraMounts entry {mapping.node_path}; {remedy}")
-        if self._record.upgraded_at and is_missing(own) and _has_files(path):
+        may_be_data = access or str(path) not in SYSTEM_FOLDERS
+        if self._record.upgraded_at and may_be_data and is_missing(own) and _has_files(path):
             raise _build_error(
                 path,
                 "has files of the machine, which may be data of this cluster from before Podium 0.8; "
@@ -156,9 +195,20 @@ def _normalize(path: str) -> Path:
     return Path(os.path.normpath(f"/{path.lstrip('/')}"))
 
 
+def _is_in(path: Path, trees: Sequence[str]) -> bool:
+    return any(map(path.is_relative_to, trees))
+
+
+def _is_system_path(path: Path) -> bool:
+    """Whether the machine has the path among its system files. A symbolic link there may lead to a user's files."""
+    if not _is_in(path, READABLE_TREES) or is_missing(path):
+        return False
+    return _is_in(Path(os.path.realpath(path)), [os.path.realpath(tree) for tree in READABLE_TREES])
+
+
 def _is_interface(path: Path, access: Access) -> bool:
-    """``/dev`` contains ``/dev/shm``, and only a privileged container can open its devices."""
-    if str(path) in CDI_FOLDERS or (str(path) == "/dev" and access is Access.PRIVILEGED):
+    """Only a privileged container can open the devices of ``/dev``, so other writers want it for their own files."""
+    if str(path) in CDI_FOLDERS or (str(path) == "/dev" and access is not Access.WRITE):
         return True
     matches = MACHINE_INTERFACES.fullmatch
     return bool(matches(str(path)) and not is_missing(path) and matches(os.path.realpath(path)))

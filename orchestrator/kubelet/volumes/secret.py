@@ -4,33 +4,53 @@ import os
 import shutil
 import socket
 import struct
-from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.memory import is_in_memory, link_memory_volume, mount_memory_volume, unmount_all_below
 
 SECRET_SOURCES = ("secret", "serviceAccountToken", "podCertificate")
 LOGIND_STATE = Path("/run/systemd/seats")
 LINGERING_USERS = Path("/var/lib/systemd/linger")
 FIRST_REGULAR_USER = 1000
+NO_LINGER = "systemd deletes this user's files in memory at logout; run `loginctl enable-linger`"
+OLD_KERNEL = "before Linux 6.3, untrusted process pods cannot read volumes in memory; use a newer kernel or containers"
+SEPARATE_ENGINE = "the container engine does not see the daemon's memory; run the daemon beside the engine"
 
 
-def holds_secrets(volume: Object) -> bool:
+def holds_secrets(volume: Object, kinds: tuple[str, ...] = SECRET_SOURCES) -> bool:
     sources = (volume.get("projected") or {}).get("sources") or ()
-    return "secret" in volume or any(kind in source for source in sources for kind in SECRET_SOURCES)
+    return "secret" in volume or any(kind in source for source in sources for kind in kinds)
 
 
-def create_secret_volume(folder: Path, size_bytes: int) -> None:
-    """Create the directory of a volume in memory, or on the disk if this user has no lasting memory for files.
+def create_secret_volume(folder: Path, size_bytes: int) -> str:
+    """Create the directory of a volume in memory. If that is impossible, returns the reason and its remedy.
 
     A volume that has files on the disk stays there, because running containers use that directory.
     """
-    if is_in_memory(folder) or (folder.is_dir() and any(folder.iterdir())):
-        return
-    if not mount_memory_volume(folder, size_bytes, 0o755) and _does_memory_survive_logout():
-        with suppress(OSError):
-            link_memory_volume(folder, 0o755)
+    if is_in_memory(folder) or _has_files(folder) or mount_memory_volume(folder, size_bytes, 0o755):
+        return ""
+    if not _does_memory_survive_logout():
+        return NO_LINGER
+    try:
+        link_memory_volume(folder, 0o755)
+    except OSError as error:
+        return f"no directory in memory can be created ({error}); make it writable for this user"
+    return ""
+
+
+def refuse_secret_on_disk(volume: Object, folder: Path, obstacle: str) -> None:
+    """Raise ``RuntimeFailure`` unless running containers already use the volume.
+
+    Tokens and pod certificates may be on the disk, because the keys that sign them are there too.
+    """
+    if holds_secrets(volume, ("secret",)) and not _has_files(folder):
+        raise RuntimeFailure("FailedMount", f"with encryptionKeys, a Secret must stay in memory, but {obstacle}")
+
+
+def _has_files(folder: Path) -> bool:
+    return folder.is_dir() and any(folder.iterdir())
 
 
 def remove_secret_volume(folder: Path) -> None:

@@ -82,7 +82,7 @@ class LocalVolumeManager(Protocol):
         """The pods that have volumes, including those of which the runtime knows nothing."""
 
     async def remove_secrets(self, pod_state: PodState) -> None:
-        """Remove the volumes with Secrets and tokens of a pod that has ended. May be called again."""
+        """Remove the volumes with Secrets and tokens of a pod that does not run. May be called again."""
 
     async def open(self) -> None:
         """Begin to look for volume drivers and to publish logs. The kubelet calls this when it starts."""

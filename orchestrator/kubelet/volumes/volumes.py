@@ -9,7 +9,7 @@ from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.usage import FilesystemStats
 from orchestrator.kubelet.container_config.downward import PodPlacement
-from orchestrator.kubelet.container_config.paths import check_paths
+from orchestrator.kubelet.container_config.paths import check_paths, check_sub_path
 from orchestrator.kubelet.csi.links import EMPTY_DIRS, LOCAL_DIRECTORIES
 from orchestrator.kubelet.devices.plugins import DEFAULT_PLUGIN_FOLDER
 from orchestrator.kubelet.logs.host_paths import is_pod_log_path, translate_host_path
@@ -40,7 +40,14 @@ from orchestrator.kubelet.volumes.node_files import NodeFiles, find_access
 from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group
 from orchestrator.kubelet.volumes.payload import build_volume_payload
 from orchestrator.kubelet.volumes.removal import VOLUME_REMOVAL, RemoveDirectory, remove_directory
-from orchestrator.kubelet.volumes.secret import create_secret_volume, holds_secrets, remove_secret_volume
+from orchestrator.kubelet.volumes.secret import (
+    OLD_KERNEL,
+    SEPARATE_ENGINE,
+    create_secret_volume,
+    holds_secrets,
+    refuse_secret_on_disk,
+    remove_secret_volume,
+)
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volume_manager import build_mount_error
 
@@ -71,13 +78,14 @@ class PodVolumes:
         host_paths: Sequence[PathMapping] = (),
         path_provider: HostPathProvider | None = None,
         node_files: NodeFiles | None = None,
+        encrypts_secrets: bool = False,
     ) -> None:
         """Manage the volumes below ``root``.
 
         ``plugins`` is the node's directory that replaces the fixed hostPath of device plugins. Without ``mounts`` there
         are no volumes of CSI drivers and NFS servers. ``shares_memory`` tells whether the runtime sees the daemon's
-        volumes in memory; otherwise Secrets are written to the disk. ``logs`` provides the hostPath ``/var/log``.
-        Without ``node_files``, the other paths of the node are those of the machine.
+        volumes in memory; otherwise Secrets are written to the disk, or with ``encrypts_secrets`` not mounted.
+        ``logs`` provides the hostPath ``/var/log``. Without ``node_files``, the other paths are the machine's.
         """
         self.logs = logs
         self._images = images
@@ -96,6 +104,7 @@ class PodVolumes:
         self._engine = engine
         self._engine_files = EngineOwnedFiles()
         self._shares_memory = shares_memory
+        self._encrypts_secrets = encrypts_secrets
         self._metrics = VolumeMetrics()
 
     async def keep_earlier_host_paths(self, obj: Object) -> None:
@@ -130,8 +139,8 @@ class PodVolumes:
             started_at, plugin = read_clock(), ""
             try:
                 check_paths(volume, "", "FailedMount")
-                if holds_secrets(volume) and not secrets_on_disk:
-                    await self._prepare_secret_memory(self._volume_path(pod.uid, volume["name"]), placement)
+                if holds_secrets(volume):
+                    await self._prepare_secret_memory(pod, volume, placement, on_disk=secrets_on_disk)
                 if "image" in volume and self._images is not None and logins is not None:
                     await self._images.prepare(self._volume_path(pod.uid, volume["name"]), volume["image"], logins)
                 elif "hostPath" in volume:
@@ -157,9 +166,16 @@ class PodVolumes:
             targets[f"{LOCAL_DIRECTORIES}/{name}"] = path
         return targets
 
-    async def _prepare_secret_memory(self, folder: Path, placement: PodPlacement) -> None:
-        if self._shares_memory is not None and await self._shares_memory():
-            await asyncio.to_thread(create_secret_volume, folder, placement.memory_bytes)
+    async def _prepare_secret_memory(self, pod: Pod, volume: Object, placement: PodPlacement, *, on_disk: bool) -> None:
+        folder = self._volume_path(pod.uid, volume["name"])
+        if on_disk:
+            obstacle = OLD_KERNEL
+        elif self._shares_memory is None or not await self._shares_memory():
+            obstacle = SEPARATE_ENGINE
+        else:
+            obstacle = await asyncio.to_thread(create_secret_volume, folder, placement.memory_bytes)
+        if obstacle and self._encrypts_secrets:
+            await asyncio.to_thread(refuse_secret_on_disk, volume, folder, obstacle)
 
     async def _prepare_volume(
         self, pod: Pod, volume: Object, placement: PodPlacement, volume_access: VolumeAccess
@@ -242,6 +258,11 @@ class PodVolumes:
 
     async def provide_sub_path(self, pod: Pod, spec: Object, volume: Object, path: Path, sub_path: str) -> Path:
         """A ``subPath`` of the volume at ``path``. On ``podium kind``, none is created in read-only files."""
+        check_sub_path(sub_path)
+        for name, source in (await self.list_inner_mounts(spec, volume, path)).items():
+            if Path(sub_path).is_relative_to(name):
+                inner = {"name": volume["name"], "hostPath": {"path": str(source)}}
+                return await self.provide_sub_path(pod, spec, inner, source, str(Path(sub_path).relative_to(name)))
         if self._node_files is not None and await asyncio.to_thread(is_missing, path / sub_path):
             if "hostPath" in volume:
                 is_borrowed = path == Path(volume["hostPath"]["path"]) and not find_access(spec, volume["name"])
@@ -252,6 +273,16 @@ class PodVolumes:
                 message = f"subPath {sub_path!r} does not exist in {path}, which is read-only"
                 raise RuntimeFailure("CreateContainerConfigError", message)
         return await self.path_provider.provide_sub_path(path, sub_path)
+
+    async def list_inner_mounts(self, spec: Object, volume: Object, path: Path) -> dict[str, Path]:
+        """The directories that complete the volume at ``path``, by their places in it. Raises ``RuntimeFailure``."""
+        if self._node_files is None or "hostPath" not in volume:
+            return {}
+        access = find_access(spec, volume["name"])
+        try:
+            return await asyncio.to_thread(self._node_files.list_inner_mounts, volume["hostPath"]["path"], path, access)
+        except OSError as error:
+            raise RuntimeFailure("FailedMount", str(error)) from error
 
     async def is_read_only(self, pod: Pod, volume: Object) -> bool:
         """Whether the volume's ``readOnly`` or ``mountOptions``, or the setting ``hostPaths``, forbid writes."""
@@ -321,7 +352,7 @@ class PodVolumes:
         return await asyncio.to_thread(lambda: [folder.name for folder in self._root.glob("*") if folder.is_dir()])
 
     async def remove_secret_volumes(self, pod_uid: str, spec: Object) -> None:
-        """Remove the Secrets and tokens of a pod that will run no container again. Raises ``OSError``."""
+        """Remove the Secrets and tokens of a pod that runs no container. Raises ``OSError``."""
         self._sources.forget_pod(pod_uid)
         self._metrics.forget_pod(pod_uid)
         for volume in filter(holds_secrets, spec.get("volumes") or ()):

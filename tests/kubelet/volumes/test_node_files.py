@@ -54,13 +54,47 @@ async def test_a_writable_path_is_a_directory_of_the_node(site, spelling):
     assert (path, list(path.iterdir())) == (site.own_home, [])
 
 
-async def test_a_reader_sees_the_machine_until_the_node_has_the_path(site):
+@pytest.mark.parametrize("path", ["/", "/home", "/root", "/run", "/tmp", "/var", "/var/lib", "/dev/shm", "/proc/1"])
+async def test_a_reader_gets_the_nodes_directory_where_the_machine_has_files_of_users(site, path):
     site.start()
-    assert await site.mount(site.home, read_only=True) == site.home
-    assert await site.mount(site.home / "new", read_only=True) == site.own_home / "new"
-    assert await site.mount(site.home) == await site.mount(site.home, read_only=True) == site.own_home
-    assert await site.mount("/", "Directory", read_only=True) == Path("/")
-    assert [path.name for path in site.home.iterdir()] == ["file"]
+    assert await site.mount(path, read_only=True) == site.folder / f"files{path}"
+    assert await site.mount(site.home, read_only=True) == site.own_home
+
+
+async def test_a_reader_sees_the_machines_system_until_the_node_has_the_path(site):
+    site.start()
+    for path in ("/etc", "/usr", "/usr/bin", "/sys"):
+        assert await site.mount(path, "Directory", read_only=True) == Path(path)
+    own = await site.mount("/usr/bin")
+    assert await site.mount("/usr/bin", read_only=True) == own == site.folder / "files/usr/bin"
+
+
+async def test_a_link_among_the_system_files_does_not_show_a_users_files(site, monkeypatch):
+    (system := site.harness.folder / "system").mkdir()
+    (system / "link").symlink_to(site.home)
+    monkeypatch.setattr("orchestrator.kubelet.volumes.node_files.READABLE_TREES", (str(system),))
+    site.start()
+    assert await site.mount(system, read_only=True) == system
+    assert await site.mount(system / "link", read_only=True) == site.folder / f"files{system}/link"
+
+
+@pytest.mark.parametrize("upgraded", [False, True])
+async def test_a_reader_of_the_root_gets_the_system_directories_in_it(site, upgraded):
+    site.start(upgraded=upgraded)
+    root = await site.mount("/", "Directory", read_only=True)
+    mounts = site.files.list_inner_mounts("/", root, Access.READ)
+    assert {"etc": Path("/etc"), "usr": Path("/usr"), "proc": Path("/proc")}.items() <= mounts.items()
+    assert all((root / name).is_dir() for name in mounts)
+    assert site.files.list_inner_mounts("/", root, Access.WRITE) == {}
+    assert await site.mount("/", read_only=True, sub_path="etc/passwd") == Path("/etc/passwd")
+    assert not list((await site.mount("/", read_only=True, sub_path=str(site.home)[1:])).iterdir())
+    assert await site.mount("/bin", read_only=True) == Path("/bin")
+
+
+async def test_the_machines_devices_come_without_its_shared_memory(site):
+    site.start()
+    assert await site.mount("/dev", read_only=True) == Path("/dev")
+    assert await site.mount("/dev", read_only=True, sub_path="shm") == site.folder / "files/dev/shm"
 
 
 async def test_a_node_has_the_standard_directories_but_not_the_users(site):
@@ -114,10 +148,12 @@ async def test_an_extra_mount_leads_to_the_machine_and_its_parent_is_refused(sit
 async def test_a_sub_path_is_created_on_the_node_but_not_among_the_files_of_the_machine(site):
     site.start(PathMapping("/models", str(site.home), True))
     await site.harness.claim(spec={"local": {"path": "/models"}})
-    for path in (site.home, "/models", None):
+    for path in ("/models", None):
         assert await site.mount(path, read_only=True, sub_path="file") == site.home / "file"
         with pytest.raises(RuntimeFailure, match="which is read-only"):
             await site.mount(path, read_only=True, sub_path="new")
+    with pytest.raises(RuntimeFailure, match="which is read-only"):
+        await site.mount("/etc", read_only=True, sub_path="podium-new")
     assert await site.mount(site.home, sub_path="new") == site.own_home / "new"
     assert not (site.home / "new").exists()
 

@@ -8,10 +8,18 @@ from types import SimpleNamespace
 
 import pytest
 
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes import secret
 from orchestrator.kubelet.volumes.memory import release_memory_volumes
 from orchestrator.kubelet.volumes.removal import remove_directory
-from orchestrator.kubelet.volumes.secret import create_secret_volume, holds_secrets, remove_secret_volume
+from orchestrator.kubelet.volumes.secret import (
+    create_secret_volume,
+    holds_secrets,
+    refuse_secret_on_disk,
+    remove_secret_volume,
+)
+from tests.kubelet.pod_builders import container, manifest, view
+from tests.kubelet.volumes.harness import PLACEMENT, node  # noqa: F401
 
 
 @pytest.fixture(params=["tmpfs", "link"])
@@ -68,5 +76,23 @@ def test_secrets_stay_on_the_disk_if_a_logout_would_delete_them(tmp_path, monkey
     monkeypatch.setattr("pwd.getpwuid", lambda uid: SimpleNamespace(pw_name=f"user-{uid}"))
     (tmp_path / "user-1001").touch()  # This user lingers.
     (folder := tmp_path / "uid/volumes/db").mkdir(parents=True)
-    create_secret_volume(folder, 2**20)
-    assert folder.is_symlink() is in_memory
+    obstacle = create_secret_volume(folder, 2**20)
+    assert (folder.is_symlink(), "loginctl enable-linger" in obstacle) == (in_memory, not in_memory)
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("on_disk", [False, True])
+async def test_with_encryption_keys_a_secret_that_cannot_be_in_memory_is_not_mounted(node, on_disk):  # noqa: F811
+    node.configure(encrypts_secrets=True)
+    pod = view(manifest(container()))
+    for source in ({"secret": {"secretName": "db"}}, {"projected": {"sources": [{"secret": {"name": "db"}}]}}):
+        with pytest.raises(RuntimeFailure, match="with encryptionKeys, a Secret must stay in memory"):
+            await node.volumes.prepare(pod, {"volumes": [{"name": "db", **source}]}, PLACEMENT, secrets_on_disk=on_disk)
+
+
+def test_tokens_and_the_volumes_of_running_containers_may_stay_on_the_disk(tmp_path):
+    refuse_secret_on_disk({"projected": {"sources": [{"serviceAccountToken": {}}]}}, tmp_path, "no memory")
+    with pytest.raises(RuntimeFailure, match="but no memory"):
+        refuse_secret_on_disk({"secret": {}}, tmp_path, "no memory")
+    (tmp_path / "password").touch()
+    refuse_secret_on_disk({"secret": {}}, tmp_path, "no memory")

@@ -236,6 +236,7 @@ class HostNodeFactory(ABC):
             local=local,
             host_paths=mappings,
             node_files=node_files,
+            encrypts_secrets=self.config.encryption_keys is not None,
             path_provider=HostPathProvider(
                 substitutes if self.substitutes_paths else None,
                 node.runtime if isinstance(node.runtime, PathCreator) else None,
