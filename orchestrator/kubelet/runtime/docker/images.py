@@ -12,6 +12,7 @@ from orchestrator.kubelet.runtime.docker.engine import detect_podman, open_reque
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, qualify_image_name
 from orchestrator.kubelet.runtime.docker.network.sandbox_program import SANDBOX_IMAGE, build_prologue
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE, build_pause_archive
+from orchestrator.kubelet.runtime.docker.specification import convert_mounts_with_commas
 from orchestrator.kubelet.runtime.errors import ImageFailure, ImageInUse, RuntimeFailure
 from orchestrator.kubelet.runtime.pulling import apply_pull_policy, get_repository
 from orchestrator.kubelet.runtime.runtime import FindLogins, Login
@@ -213,6 +214,7 @@ async def create_pause_container(
     """Create a container with the image of sandboxes. The image is made again if it was removed, as by a prune."""
     import aiodocker
 
+    spec = spec | {"HostConfig": convert_mounts_with_commas(spec.get("HostConfig", {}))}
     try:
         return await docker.containers.create(spec, name=name)
     except aiodocker.DockerError as error:

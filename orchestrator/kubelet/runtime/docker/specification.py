@@ -196,6 +196,18 @@ def _has_colon(mount: Mount) -> bool:
     return ":" in mount.source or ":" in mount.target
 
 
+def convert_mounts_with_commas(host: EngineSpec) -> EngineSpec:
+    """Podman reads each entry of ``Mounts`` as a line of CSV, so paths with its delimiters move to ``Binds``."""
+    kept, binds = [], []
+    for entry in host.get("Mounts", ()):
+        mount = Mount(entry["Source"], entry["Target"], entry.get("ReadOnly", False))
+        if _has_colon(mount) or set(mount.source + mount.target).isdisjoint(',"\n'):
+            kept.append(entry)
+        else:
+            binds.append(_format_bind(mount))
+    return host | {"Mounts": kept, "Binds": [*host.get("Binds", ()), *binds]} if binds else host
+
+
 def _build_mount(mount: Mount) -> EngineSpec:
     options = {"Propagation": mount.propagation or "rprivate", "CreateMountpoint": True}
     return {
