@@ -52,7 +52,7 @@ class NodeRequestHandler(NamedTuple):
             case ListImages():
                 return context.later(list_images(runtime), "list images")
             case LoadImages():
-                on_loaded = None if self.parts.images is None else self.parts.images.pulled.disown
+                on_loaded = None if self.parts.images is None else self.parts.images.pulled.record_load
                 return context.later(load_images(request, runtime, context, on_loaded), "load images")
             case RemoveImage(name=name):
                 return context.later(remove_image(name, runtime), "remove image")

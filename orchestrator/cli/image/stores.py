@@ -34,6 +34,7 @@ class ImageStore:
 
     def has_image(self, name: str) -> bool:
         """Podman stores the images that it builds below ``localhost/``, and also finds them without that prefix."""
+        name = name.removeprefix("localhost/") if self.id.startswith("podman ") else name
         return any(
             normalize_image_name(name) in map(normalize_image_name, (*image.names, *_list_short_names(image.names)))
             or image.id == name

@@ -62,6 +62,10 @@ class PulledImages:
             log.warning("images that were pulled before will stay", file=str(self._file), reason=str(failure))
             return {}
 
+    def record_load(self, names: list[str], image_ids: list[str]) -> None:
+        self.disown(names)
+        self.records.record_load(image_ids)
+
     def disown(self, names: Iterable[str]) -> None:
         """Drop the entries of the images with these names or ids, so that they are never garbage collected."""
         protected = {qualify_image_name(name) for name in names}

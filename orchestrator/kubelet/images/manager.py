@@ -9,6 +9,7 @@ import msgspec
 from actors import Context, Refused, temporary
 from orchestrator.client.nodes.images import LoadImages, NodeImage, NodeImageList
 from orchestrator.client.nodes.sessions import STDOUT, SessionOpened
+from orchestrator.kubelet.runtime.docker.mirrors import qualify_image_name
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.streaming.sessions import SessionActor
@@ -16,8 +17,8 @@ from orchestrator.kubelet.streaming.sessions import SessionActor
 MAX_PENDING_CHUNKS = 16
 """The most chunks of an image archive that are queued for the runtime."""
 
-ImagesLoadedCallback = Callable[[list[str]], None]
-"""A callback that receives the names of the images in an archive."""
+ImagesLoadedCallback = Callable[[list[str], list[str]], None]
+"""A callback that receives the names and the ids of the images in an archive."""
 
 
 @runtime_checkable
@@ -87,7 +88,9 @@ class ArchiveStream:
     async def output(self) -> AsyncIterator[tuple[int, bytes]]:
         names = await self._store.load_images(self._iter_chunks())
         if self._on_loaded is not None:
-            self._on_loaded(names)
+            loaded, images = set(map(qualify_image_name, names)), await self._store.images()
+            ids = [image.id for image in images if not loaded.isdisjoint(map(qualify_image_name, image.names))]
+            self._on_loaded(names, ids)
         yield STDOUT, msgspec.json.encode(names)
 
     async def _iter_chunks(self) -> AsyncIterator[bytes]:

@@ -5,8 +5,10 @@ from contextlib import ExitStack
 from typing import NamedTuple
 
 from orchestrator.kubelet.images.pull_records import Grant, PullRecords, hash_logins
-from orchestrator.kubelet.runtime.errors import OnlyLocalImage, never_pull_error
+from orchestrator.kubelet.runtime.errors import ImageFailure, OnlyLocalImage, never_pull_error
 from orchestrator.kubelet.runtime.runtime import EnsureImage, FindLogins, Logins
+
+DOUBTFUL_IMAGE = "the node's image of that name may be an old copy, and runs only with imagePullPolicy: IfNotPresent"
 
 
 class ProvidedImage(NamedTuple):
@@ -46,6 +48,8 @@ class ImageProvider:
                 raise
             if records is not None and not await records.may_replace_pull(image, failure.image_id, find_logins):
                 raise
+            if failure.is_doubtful and not (records is not None and records.was_loaded(failure.image_id)):
+                raise ImageFailure(failure.reason, f"{failure.message}; {DOUBTFUL_IMAGE}") from failure
             return ProvidedImage(failure.image_id, pull_error=failure.message)
 
     async def _ensure_and_record(

@@ -6,7 +6,7 @@ The rules follow KEP-2535 with its default policy: an image without a record was
 import contextlib
 import hashlib
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
 from pathlib import Path
 
@@ -22,6 +22,8 @@ from orchestrator.private_files import write_private_file
 
 MAX_GRANTS = 100
 """The most grants that are kept for an image. A pod whose grant was dropped has to ask the registry again."""
+MAX_LOADED = 1000
+"""The most loaded images that are remembered. After a failed pull, an older image counts as one of unknown origin."""
 
 log = Log(name="orchestrator.kubelet")
 
@@ -41,6 +43,8 @@ class StoredRecords(msgspec.Struct):
     pending: dict[str, int] = {}
     """The number of pulls with secrets whose result is unknown, by image name. After a crash, such a pull may have left
     an image that has no grant and is not preloaded."""
+    loaded: list[str] = []
+    """The ids of the images from ``podium image load``, oldest first."""
 
 
 class PullRecords:
@@ -116,6 +120,15 @@ class PullRecords:
         if was_pending or grant not in grants:
             grants[:] = [*(older for older in grants if older != grant), grant][-MAX_GRANTS:]
             self._save()
+
+    def record_load(self, image_ids: Collection[str]) -> None:
+        with contextlib.suppress(ImageFailure):  # Each pull reports that the file is unreadable.
+            older = [image_id for image_id in self._stored.loaded if image_id not in image_ids]
+            self._stored.loaded = [*older, *image_ids][-MAX_LOADED:]
+            self._save()
+
+    def was_loaded(self, image_id: str) -> bool:
+        return image_id in self._stored.loaded
 
     def forget_image(self, image_id: str) -> None:
         with contextlib.suppress(ImageFailure):  # A grant for a deleted image does no harm.

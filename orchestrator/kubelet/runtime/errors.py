@@ -35,10 +35,14 @@ class ImageFailure(RuntimeFailure):
 
 
 class OnlyLocalImage(ImageFailure):
-    """The registry lacks the image or is unreachable, but ``image_id`` was built or loaded under its name."""
+    """The registry lacks the image or is unreachable, but ``image_id`` was built or loaded under its name.
 
-    def __init__(self, error: ImageFailure, image_id: str) -> None:
+    ``is_doubtful``: the runtime cannot rule out that a user has pulled the image from that registry.
+    """
+
+    def __init__(self, error: ImageFailure, image_id: str, *, is_doubtful: bool = False) -> None:
         super().__init__(error.reason, error.message)
+        self.is_doubtful = is_doubtful
         self.image_id = image_id
 
 

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from typing import Protocol
 from weakref import WeakValueDictionary
 
-from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, mirror_names, qualify_image_name
+from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, has_registry, mirror_names, qualify_image_name
 from orchestrator.kubelet.runtime.errors import (
     ImageFailure,
     OnlyLocalImage,
@@ -47,8 +47,8 @@ class ImagePuller(Protocol):
     async def pull_image(self, name: str, login: Login | None) -> str:
         """Pull the image from ``name`` and return its id."""
 
-    async def list_pulled_names(self, image_id: str) -> list[str]:
-        """The names under which the runtime knows that the image is in a registry."""
+    async def list_pulled_names(self, image_id: str) -> list[str] | None:
+        """The names under which the image is in a registry; None if the runtime does not know where it came from."""
 
     async def load_archive(self, archive: AsyncIterator[bytes]) -> None:
         """Store the image of an archive in the format of ``docker save``."""
@@ -79,9 +79,9 @@ async def apply_pull_policy(
                 errors.append(failure.message)
     error = pull_error(image, "; ".join(dict.fromkeys((*errors, *notes))))
     if local_id and all(map(is_missing_or_unreachable, errors)):
-        pulled_from = set(map(get_repository, await puller.list_pulled_names(local_id)))
-        if pulled_from.isdisjoint(map(get_repository, names)):
-            raise OnlyLocalImage(error, local_id)
+        pulled_names = await puller.list_pulled_names(local_id)
+        if set(map(get_repository, pulled_names or ())).isdisjoint(map(get_repository, names)):
+            raise OnlyLocalImage(error, local_id, is_doubtful=pulled_names is None and has_registry(image))
     raise error
 
 

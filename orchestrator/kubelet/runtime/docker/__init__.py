@@ -7,7 +7,8 @@ In reading order:
   ``podman_defaults``
 - ``parsing`` (parses the engine's responses), ``inspect_cache``, ``watcher`` (events), ``containerd_check``
 - ``session`` (exec and attach), ``localhost`` (port-forward), ``logs/``
-- ``images``, ``mirrors``, ``image_users``, ``unpacking`` (image volumes), ``pause`` (builds the image of sandboxes)
+- ``images``, ``mirrors``, ``podman_names``, ``image_users``, ``unpacking`` (image volumes), ``pause`` (builds the image
+  of sandboxes)
 - ``engine`` (the connection) with ``address``, ``creation``, ``limiter`` and ``group_lock``
 - ``tool`` (runs programs on the engine's machine)
 - ``podman`` (runs Podman's API service), ``network/``, and ``cleanup`` (after a killed daemon)

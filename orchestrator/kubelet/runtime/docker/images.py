@@ -8,8 +8,9 @@ from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.client.nodes.images import NodeImage
+from orchestrator.kubelet.runtime.docker import podman_names
 from orchestrator.kubelet.runtime.docker.engine import detect_podman, open_request, translate_engine_errors
-from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, qualify_image_name
+from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, add_default_tag, qualify_image_name
 from orchestrator.kubelet.runtime.docker.network.sandbox_program import SANDBOX_IMAGE, build_prologue
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE, build_pause_archive
 from orchestrator.kubelet.runtime.docker.specification import convert_mounts_with_commas
@@ -32,10 +33,18 @@ if TYPE_CHECKING:
 
 
 async def ensure_image(
-    docker: aiodocker.Docker, image: str, policy: str, logins: FindLogins | None, mirrors: Mirrors
+    docker: aiodocker.Docker,
+    image: str,
+    policy: str,
+    logins: FindLogins | None,
+    mirrors: Mirrors,
+    *,
+    is_podman: bool = False,
 ) -> str:
     """Provide an image by its pull policy and return its id. Raises ``ImageFailure``."""
-    return await apply_pull_policy(DockerPuller(docker, image), image, policy, logins, mirrors)
+    return await apply_pull_policy(
+        (PodmanPuller if is_podman else DockerPuller)(docker, image), image, policy, logins, mirrors
+    )
 
 
 class DockerPuller:
@@ -59,18 +68,30 @@ class DockerPuller:
     async def load_archive(self, archive: AsyncIterator[bytes]) -> None:
         await load_images(self._docker, archive)
 
-    async def list_pulled_names(self, image_id: str) -> list[str]:
+    async def list_pulled_names(self, image_id: str) -> list[str] | None:
         with translate_engine_errors("ErrImagePull"):
             return read_pulled_names(await self._docker.images.inspect(image_id), await self._docker.system.info())
 
 
-def read_pulled_names(inspected: Mapping[str, Any], engine_info: Mapping[str, Any]) -> list[str]:
-    """The names under which the engine knows that an image is in a registry.
+class PodmanPuller(DockerPuller):
+    async def find_image_id(self, names: tuple[str, ...]) -> str:
+        if "@" in self._image:
+            return await super().find_image_id(names)
+        with translate_engine_errors("ErrImagePull"):
+            return await podman_names.find_image_id(self._docker, self._image)
+
+    async def list_pulled_names(self, image_id: str) -> list[str] | None:
+        with translate_engine_errors("ErrImagePull"):
+            return [] if await podman_names.was_built(self._docker, image_id) else None
+
+
+def read_pulled_names(inspected: Mapping[str, Any], engine_info: Mapping[str, Any]) -> list[str] | None:
+    """The names under which the engine knows that an image is in a registry; None if it cannot know.
 
     Podman and Docker's containerd image store give a digest to every image, even to an image that was built locally.
     """
     if "BuildahVersion" in engine_info or uses_containerd_store(engine_info):
-        return []
+        return None
     return list(inspected.get("RepoDigests") or ())
 
 
@@ -130,11 +151,10 @@ async def _tag_with_original_name(docker: aiodocker.Docker, name: str, image: st
     An image requested by digest needs no tag, because its id identifies the same content.
     """
     if name != qualify_image_name(image) and "@" not in image:
-        path, colon, tag = image.rpartition(":")
-        has_tag = colon and "/" not in tag
+        repository, _, tag = qualify_image_name(add_default_tag(image)).rpartition(":")
         with translate_engine_errors("ErrImagePull"):
-            await docker.images.tag(name, path if has_tag else image, tag=tag if has_tag else "latest")
-    if image_id := await _local_image_id(docker, image if "@" not in image else name):
+            await docker.images.tag(name, repository, tag=tag)
+    if image_id := await _local_image_id(docker, name):
         return image_id
     raise RuntimeFailure("ErrImagePull", "the Docker engine ended the pull without storing the image")
 
@@ -169,8 +189,10 @@ async def list_images(docker: aiodocker.Docker) -> list[NodeImage]:
 
 
 def image_names(entry: Mapping[str, Any]) -> list[str]:
-    """The tagged names of an image, or its digests if it has no tag."""
+    """The tagged names of an image, or its digests if it has no tag. A name is listed in only one of its spellings."""
     tags = [name for name in entry.get("RepoTags") or () if name != NO_TAG]
+    twins = {names[0] for names in map(podman_names.list_spellings, tags) if len(names) > 1 and names[1] in tags}
+    tags = [name for name in tags if name not in twins]
     return sorted(
         tags or (name for name in entry.get("RepoDigests") or () if not name.startswith(("<none>", "moby-dangling@")))
     )
@@ -190,10 +212,20 @@ async def load_images(docker: aiodocker.Docker, archive: AsyncIterator[bytes]) -
     names = [name for text in lists for name in text.split(",")]  # Podman names all images in one line.
     if not names or not all([await _local_image_id(docker, name) for name in names]):
         raise RuntimeFailure("LoadFailed", "the engine ended the load without storing every image")
+    with translate_engine_errors("LoadFailed"):
+        for name in names if await detect_podman(docker) else ():
+            await podman_names.add_other_spellings(docker, name)
     return names
 
 
-async def remove_image(docker: aiodocker.Docker, name: str) -> None:
+async def remove_image(docker: aiodocker.Docker, name: str, *, is_podman: bool = False) -> None:
+    """On Podman, every spelling is removed, so that no older image takes over the name."""
+    spellings = podman_names.list_spellings(name) if is_podman else ()
+    for spelling in [each for each in spellings if await _local_image_id(docker, each)] or [name]:
+        await _remove_name(docker, spelling)
+
+
+async def _remove_name(docker: aiodocker.Docker, name: str) -> None:
     import aiodocker
 
     image_id = await _local_image_id(docker, name)

@@ -14,9 +14,14 @@ def qualify_image_name(image: str) -> str:
     first, slash, rest = image.partition("/")
     if slash and first in HUB_NAMES:
         return f"{HUB}/{rest if '/' in rest else f'library/{rest}'}"
-    if slash and ("." in first or ":" in first or first == "localhost"):
+    if has_registry(image):
         return image
     return f"{HUB}/{image if slash else f'library/{image}'}"
+
+
+def has_registry(image: str) -> bool:
+    first, slash, _ = image.partition("/")
+    return bool(slash) and ("." in first or ":" in first or first == "localhost")
 
 
 def add_default_tag(image: str) -> str:

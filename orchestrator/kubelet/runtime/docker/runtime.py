@@ -447,7 +447,9 @@ class DockerRuntime:
         self._start_errors.pop(container_id, None)
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
-        return await images.ensure_image(self._docker_client, image, policy, logins, self._mirrors)
+        return await images.ensure_image(
+            self._docker_client, image, policy, logins, self._mirrors, is_podman=self._is_podman
+        )
 
     async def create_container(self, pod_uid: str, config: ContainerConfig) -> str:
         pod = await self.observe(pod_uid)
@@ -638,7 +640,7 @@ class DockerRuntime:
         return await images.load_images(self._docker_client, archive)
 
     async def remove_image(self, name: str) -> None:
-        await images.remove_image(self._docker_client, name)
+        await images.remove_image(self._docker_client, name, is_podman=self._is_podman)
 
     async def _find_image_folder(self) -> str:
         """The result is "" if the engine's files are on another machine, such as a virtual machine."""
