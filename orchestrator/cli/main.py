@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable, Sequence
 
 from orchestrator.cli.clusters.alternatives import suggest_instead_of_default
+from orchestrator.cli.clusters.doubt import check_default_cluster
 from orchestrator.cli.commands import (
     COMMANDS,
     COMMANDS_WITH_PROGRAM,
@@ -177,6 +178,7 @@ def _parse_or_suggest_kubectl(name: str, parser: argparse.ArgumentParser, argv: 
 
 def _run_with_suggestion(run: Callable[[argparse.Namespace], int], options: argparse.Namespace) -> int:
     """Run a command. If it has used the default cluster, which did not run, name the other clusters afterwards."""
+    check_default_cluster(options)
     suggestion = suggest_instead_of_default(options)
     try:
         code = run(options)

@@ -91,6 +91,8 @@ class CurrentContext(NamedTuple):
     """The file that selects the context."""
     is_own: bool
     """Whether the context leads to the cluster in question, as any user."""
+    has_cluster: bool = False
+    """False if the context is gone, as after ``podium reset``."""
 
 
 def find_current_context(data_dir: Path, paths: list[Path]) -> CurrentContext:
@@ -99,7 +101,7 @@ def find_current_context(data_dir: Path, paths: list[Path]) -> CurrentContext:
     name = merged["current-context"]
     path = next((path for path in paths if _read_or_ignore(path).get("current-context")), None)
     cluster = index_section(merged, "contexts").get(name, {}).get("cluster")
-    return CurrentContext(name, path, cluster in load_entries(data_dir).find(merged).clusters)
+    return CurrentContext(name, path, cluster in load_entries(data_dir).find(merged).clusters, bool(cluster))
 
 
 def find_user_namespace(data_dir: Path, environment: Mapping[str, str]) -> str:
