@@ -26,6 +26,8 @@ LOCAL_PROVISIONER: Final = "podium.io/local"
 WAIT: Final = "WaitForFirstConsumer"
 NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
 HOSTNAME_LABEL: Final = "kubernetes.io/hostname"
+MAX_PREFIX_LENGTH = 200
+"""The most characters of namespace and claim in a directory's name, which may have 255 with the volume's name."""
 
 
 def build_node_affinity(nodes: tuple[str, ...]) -> dict[str, Any]:
@@ -49,6 +51,11 @@ def list_volume_nodes(spec: Mapping[str, Any]) -> list[str]:
 def get_volume_path(spec: Mapping[str, Any]) -> str:
     """The path of a ``hostPath`` or ``local`` PersistentVolume; "" for other volumes."""
     return str((spec.get("hostPath") or spec.get("local") or {}).get("path") or "")
+
+
+def format_directory_prefix(namespace: str, claim: str) -> str:
+    """The name of a local volume's directory, up to the hyphen before the name of the volume."""
+    return f"{namespace}-{claim}"[:MAX_PREFIX_LENGTH]
 
 
 def has_provisioned_directory(annotations: Mapping[str, str], spec: Mapping[str, Any]) -> bool:

@@ -1,4 +1,4 @@
-"""Handles the API server's requests to a node: usage, sessions, images and volumes. No request changes a pod."""
+"""Handles the API server's requests to a node: usage, sessions, images and volumes. Only a restore stops pods."""
 
 from typing import TYPE_CHECKING, Any, NamedTuple, assert_never
 
@@ -14,6 +14,7 @@ from orchestrator.kubelet.images.manager import list_images, load_images, remove
 from orchestrator.kubelet.node.configuration import build_kubelet_configuration
 from orchestrator.kubelet.node.usage import collect_node_usage, collect_pod_usages
 from orchestrator.kubelet.node_parts import NodeParts
+from orchestrator.kubelet.pods.vacating import holds_claim
 from orchestrator.kubelet.streaming.session_opener import open_session
 from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager
 
@@ -59,6 +60,8 @@ class NodeRequestHandler(NamedTuple):
             case ManageVolumeDirectory():
                 if not isinstance(self.parts.volume_manager, LocalVolumeManager):
                     return VolumeDirectory()
+                if request.action == "vacate":
+                    return VolumeDirectory(users=await self._vacate_claim(request.claim))
                 return context.later(self.parts.volume_manager.manage_volume_directory(request), "volume directory")
             case ReadConfiguration():
                 return build_kubelet_configuration(self.parts.config)
@@ -71,6 +74,15 @@ class NodeRequestHandler(NamedTuple):
 
     def _resolve_mirror_uid(self, uid: str) -> str:
         return uid if self.mirrors is None else self.mirrors.static_uid_for(uid)
+
+    async def _vacate_claim(self, claim: str) -> tuple[str, ...]:
+        """Begin to stop the pods that have the claim's directory. Returns their names."""
+        users = [pod_state for pod_state in self.parts.pod_states.values() if holds_claim(pod_state, claim)]
+        for pod_state in users:
+            pod_state.observed.is_vacating = True
+        if self.pods is not None:
+            await self.pods.worker.sync_pods(users)
+        return tuple(pod_state.name for pod_state in users)
 
     async def _pod_usages(self, uid: str) -> list[PodUsage]:
         usages = await collect_pod_usages(self.parts.runtime, self._resolve_mirror_uid(uid))

@@ -1,4 +1,4 @@
-"""Serves the requests for the directories of local volumes, which the provisioner sends to a joined node."""
+"""Serves the requests for the directories of local volumes, which the provisioner and a restore send to a node."""
 
 import msgspec
 from aiohttp import web
@@ -16,6 +16,7 @@ async def serve_volume_directory(request: web.BaseRequest, kubelet: Ref[ManageVo
     if action is None:
         return web.Response(status=405, text="Method Not Allowed\n", headers={"Allow": ", ".join(ACTIONS_BY_METHOD)})
     legacy, with_siblings = (request.query.get(name) == "true" for name in ("legacy", "siblings"))
-    message = ManageVolumeDirectory(action, request.query.get("path", ""), legacy, with_siblings)
+    path, claim = (request.query.get(name, "") for name in ("path", "claim"))
+    message = ManageVolumeDirectory(action, path, legacy, with_siblings, claim)
     directory = await kubelet.ask(message, REQUEST_SECONDS)
     return web.Response(body=msgspec.json.encode(directory), content_type="application/json")

@@ -5,6 +5,7 @@ In reading order:
 - ``create`` and ``restore`` (the two procedures), ``manifest`` (what an archive contains), ``errors``
 - ``state`` (a snapshot of the store, whether the cluster runs or not), ``settings`` (the options and their files),
   ``volumes`` (the local volumes of a machine), ``original`` (the members that still run after a restore)
+- ``volume_plan`` and ``claims`` (which claim gets which volume), ``claim_pods`` (stops their pods), ``replacement``
 - ``owners`` (who owns restored files), ``attributes``, ``engine`` and ``engine_program`` (the files of other users)
 - ``packing`` and ``unpacking`` (the tar format), ``encryption`` (the age format)
 - ``folder`` (the interface of a destination), ``locations`` (directories, names and retention), ``s3``, ``locking``
@@ -41,12 +42,14 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     create.add_argument("--unencrypted", action="store_true", help=unencrypted_help)
     listing = actions.add_parser("list", help="list backups, oldest first", allow_abbrev=False)
     listing.add_argument("location", nargs="?", help=f"a directory or s3://BUCKET/PREFIX {default_help}")
-    restore = actions.add_parser("restore", help="create a data directory from a backup", allow_abbrev=False)
+    restore = actions.add_parser("restore", help="restore a cluster, or the files of claims", allow_abbrev=False)
     restore.add_argument("location", help="a file or s3://BUCKET/KEY")
     restore.add_argument("--encryption-key", type=Path, metavar="FILE", help="the age key of an encrypted backup")
     restore.add_argument("--force", action="store_true", help="move the cluster in the data directory aside")
-    volumes_help = "restore only the local volumes; the machine keeps its place in its cluster"
+    volumes_help = "restore only the files of all claims on this machine; the cluster may run"
     restore.add_argument("--volumes-only", action="store_true", help=volumes_help)
+    claim_help = "restore only the files of this claim, and stop only its pods; can be repeated"
+    restore.add_argument("--claim", action="append", default=[], metavar="[NAMESPACE/]NAME", help=claim_help)
     stop_help = "stop the members of the original control plane for good, if they still run"
     restore.add_argument("--stop-members", action="store_true", help=stop_help)
     for action in (create, listing, restore):
@@ -122,11 +125,15 @@ def run_restore(options: argparse.Namespace) -> None:
         options.data_dir,
         options.location,
         force=options.force,
-        volumes_only=options.volumes_only,
+        volumes_only=options.volumes_only or bool(options.claim),
+        claims=options.claim,
         stop_members=options.stop_members,
         key_file=options.encryption_key or policy.encryption_key,
         s3_endpoint=options.s3_endpoint or policy.s3_endpoint,
     )
+    if datadir.read_process_id(options.data_dir):
+        print(*notes, sep="\n")
+        return
     kind = datadir.inspect_data_dir(options.data_dir).kind
     start = format_podium_command(f"{'join' if kind is datadir.DataDirKind.NODE else 'up'} --detach", options.data_dir)
     join = "join the cluster with this data directory, under the node name that the machine had before"

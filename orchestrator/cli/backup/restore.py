@@ -10,14 +10,17 @@ import os
 import shutil
 import tempfile
 import time
-from collections.abc import Callable
-from contextlib import ExitStack
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
+from typing import IO
 
 from msgspec.structs import replace
 
+from orchestrator.cli.backup.claim_pods import stop_claim_pods
+from orchestrator.cli.backup.claims import ClaimSelection
 from orchestrator.cli.backup.encryption import decrypt_file, is_encrypted
 from orchestrator.cli.backup.engine import VolumeEngine
 from orchestrator.cli.backup.errors import BackupError
@@ -33,11 +36,11 @@ from orchestrator.cli.backup.owners import (
     list_own_files,
     restore_attributes,
 )
+from orchestrator.cli.backup.replacement import VolumeReplacement
 from orchestrator.cli.backup.settings import load_settings
 from orchestrator.cli.backup.unpacking import ExtractedVolumes, unpack_archive
+from orchestrator.cli.backup.volume_plan import describe_result, has_state, plan_volumes
 from orchestrator.cli.backup.volumes import (
-    install_volumes,
-    list_replaced_volumes,
     move_directories,
     remove_extracted_files,
 )
@@ -63,6 +66,7 @@ from orchestrator.daemon.datadir import (
     RESTORE_MARKER,
     RESTORE_STAGING,
     RESTORED_SETTINGS,
+    DataDirContents,
     DataDirKind,
     has_kept_pods,
     inspect_data_dir,
@@ -74,6 +78,7 @@ from orchestrator.daemon.runtime_choice import read_last_runtime
 from orchestrator.daemon.setting_changes import CLUSTER_RANGE_FILE
 from orchestrator.kubelet.pods.archive import ARCHIVE_DIRECTORY
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.volumes.holds import hold_volume
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
 from orchestrator.private_files import create_private_directory, write_private_file
 from orchestrator.store.backup import restore_snapshot
@@ -108,6 +113,7 @@ def restore_backup(
     key_file: Path | None,
     s3_endpoint: str,
     volumes_only: bool = False,
+    claims: Sequence[str] = (),
     stop_members: bool = False,
 ) -> list[str]:
     """Returns the lines that tell the user about the result. Raises ``BackupError`` and ``OSError``."""
@@ -122,17 +128,21 @@ def restore_backup(
     with lock_data_dir(data_dir):
         force = force or inspect_data_dir(data_dir).kind is DataDirKind.RESTORING
         may_stay = volumes_only or inspect_data_dir(data_dir).kind is DataDirKind.NODE
-        _check_target(data_dir, _list_obstacles(data_dir, []) if not may_stay else [], force=force)
+        _check_target(
+            data_dir, _list_obstacles(data_dir, []) if not may_stay else [], force=force, may_run=volumes_only
+        )
         remove_extracted_files(staging, _find_engine(staging))
         staging.mkdir(0o700)
         give_to_owner([staging], owner)
         try:
             finish_volumes = partial(_finish_volumes, data_dir, owner, volumes_only=volumes_only)
-            manifest = _unpack_backup(location, staging, key_file, s3_endpoint, finish_volumes)
+            selection = ClaimSelection(claims, staging / SNAPSHOT_FILE)
+            with _open_backup(location, staging, key_file, s3_endpoint) as file:
+                manifest = unpack_archive(file, staging, finish_volumes, selection.includes)
             if volumes_only or manifest.node:
                 if stop_members:
                     raise BackupError("--stop-members does not apply to a restore of volumes")
-                return _restore_volumes(staging, data_dir, manifest, owner, force=force)
+                return _restore_volumes(data_dir, manifest, selection, owner, force=force)
             summary, original = _create_store(staging, manifest)
             _plan_restored_incarnation(data_dir, staging, original)
             obstacles = _list_obstacles(data_dir, os.listdir(staging))
@@ -177,23 +187,31 @@ def _find_engine(staging: Path) -> VolumeEngine:
 
 
 def _restore_volumes(
-    staging: Path, data_dir: Path, manifest: Manifest, owner: Owner | None, *, force: bool
+    data_dir: Path, manifest: Manifest, selection: ClaimSelection, owner: Owner | None, *, force: bool
 ) -> list[str]:
     """Install only the volumes of the extracted archive. Returns the lines that tell the user about the result."""
-    contents, replaced = inspect_data_dir(data_dir), list_replaced_volumes(staging, data_dir)
+    staging, contents = data_dir / RESTORE_STAGING, inspect_data_dir(data_dir)
     if not manifest.volumes:
         raise BackupError("the backup has no volumes, because it was created without --volumes")
     if contents.kind is DataDirKind.GROUP:
         raise BackupError(f"{data_dir} holds {contents.kind.value}; select one directory member-N with --data-dir")
-    if replaced and not force:
+    matches, skipped = plan_volumes(contents, selection)
+    targets = [data_dir / CLAIMS_DIRECTORY / match.target for match in matches]
+    replaced = [path for path in targets if os.path.lexists(path)]
+    if replaced and not (force or selection.names):
         raise BackupError(f"the volume {replaced[0]} exists; --force moves the volumes that the backup replaces aside")
-    _check_target(data_dir, replaced, force=True)
-    if replaced:
-        _remove_pods((data_dir,), owner)
-    count, origin = len(list(staging.glob(f"{CLAIMS_DIRECTORY}/*"))), manifest.node and f" of the node {manifest.node}"
-    timestamp = f"{datetime.fromtimestamp(manifest.created, UTC):%Y-%m-%dT%H:%M:%SZ}"
-    summary = f"restored {count} volume{'s' * (count != 1)}{origin} from the backup of {timestamp} into {data_dir}"
-    return [summary, *install_volumes(staging, data_dir, _find_engine(staging), owner)]
+    _check_target(data_dir, replaced, force=True, may_run=True)
+    replacement, stopped = VolumeReplacement(data_dir, _find_engine(staging), owner), []
+    sources = {match.target: staging / CLAIMS_DIRECTORY / match.source for match in matches}
+    with replacement.prepare(sources), ExitStack() as holds:
+        for target in targets:
+            holds.enter_context(hold_volume(target))
+        if has_state(contents) and _is_running(contents):
+            stopped = stop_claim_pods(data_dir, [match.claim for match in matches])
+        elif replaced:
+            _remove_pods((data_dir,), owner)
+        replacement.exchange()
+    return [*describe_result(contents, manifest, matches, stopped), *skipped, *replacement.notes]
 
 
 def compute_revision_bump(created: float, now: float) -> int:
@@ -208,11 +226,15 @@ def _list_obstacles(data_dir: Path, restored_names: list[str]) -> list[Path]:
     return [path for path in paths if os.path.lexists(path)]
 
 
-def _check_target(data_dir: Path, obstacles: list[Path], *, force: bool) -> None:
-    contents = inspect_data_dir(data_dir)
-    if any(
+def _is_running(contents: DataDirContents) -> bool:
+    return any(
         read_record(folder) or read_process_id(folder) or is_store_running(folder) for folder in contents.daemon_dirs
-    ):
+    )
+
+
+def _check_target(data_dir: Path, obstacles: list[Path], *, force: bool, may_run: bool = False) -> None:
+    contents = inspect_data_dir(data_dir)
+    if not (may_run and has_state(contents)) and _is_running(contents):
         raise BackupError(f"Podium runs in {data_dir}; `{format_podium_command('down', data_dir)}` first")
     check_not_partly_deleted("podium backup restore", data_dir)
     if obstacles and not force:
@@ -222,13 +244,8 @@ def _check_target(data_dir: Path, obstacles: list[Path], *, force: bool) -> None
         raise BackupError(f"{mount_point} is a mount point and cannot be replaced; unmount it first")
 
 
-def _unpack_backup(
-    location: str,
-    staging: Path,
-    key_file: Path | None,
-    s3_endpoint: str,
-    finish_volumes: Callable[[ExtractedVolumes], None],
-) -> Manifest:
+@contextmanager
+def _open_backup(location: str, staging: Path, key_file: Path | None, s3_endpoint: str) -> Iterator[IO[bytes]]:
     folder_location, name = split_location(location)
     if not name:
         raise BackupError(
@@ -240,7 +257,7 @@ def _unpack_backup(
             encrypted, file = file, stack.enter_context(tempfile.TemporaryFile(dir=staging))
             decrypt_file(encrypted, file, key_file)
             file.seek(0)
-        return unpack_archive(file, staging, finish_volumes)
+        yield file
 
 
 def _create_store(staging: Path, manifest: Manifest) -> tuple[str, OriginalCluster]:

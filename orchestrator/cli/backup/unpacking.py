@@ -40,8 +40,12 @@ def unpack_archive(
     source: IO[bytes],
     target: Path,
     finish_volumes: Callable[[ExtractedVolumes], None] = lambda files: apply_attributes(files.root, files.entries),
+    wants_volume: Callable[[str], bool] = lambda name: True,
 ) -> Manifest:
-    """Extract and verify the whole archive. Raises ``BackupError``; the caller then removes ``target``."""
+    """Verify the whole archive, and extract it without the volumes whose directories are not wanted.
+
+    Raises ``BackupError``; the caller then removes ``target``.
+    """
     if source.read(len(GZIP_MAGIC)) != GZIP_MAGIC:
         raise BackupError("the file is not a backup; `podium store snapshot restore` reads snapshots of the store")
     source.seek(0)
@@ -50,7 +54,8 @@ def unpack_archive(
             manifest = _read_manifest(archive, stream)
             extractor = _Extractor(stream, target)
             while (member := archive.next()) is not None:
-                extractor.extract_member(member)
+                if not _is_volume_entry(member.name) or wants_volume(member.name.split("/")[1]):
+                    extractor.extract_member(member)
             while chunk := stream.read(CHUNK_BYTES):  # gzip verifies its checksum at the end of the stream.
                 if any(chunk):
                     raise BackupError("the backup is damaged: it has an invalid header")

@@ -1,12 +1,10 @@
-"""The local volumes of a backup: those that this machine holds, those that it lacks, and restoring only volumes."""
+"""The local volumes of a backup: those that this machine holds, those that it lacks, and moving their files."""
 
 import os
 import shutil
 import subprocess
-import tempfile
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack, contextmanager
-from datetime import UTC, datetime
 from itertools import chain
 from pathlib import Path
 
@@ -15,21 +13,18 @@ from orchestrator.api.volumes import (
     has_provisioned_directory,
     list_volume_nodes,
 )
-from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.cli.backup.attributes import IdMaps
+from orchestrator.cli.backup.claims import VOLUME_KEYS
 from orchestrator.cli.backup.engine import VolumeEngine
 from orchestrator.cli.backup.errors import BackupError
-from orchestrator.cli.backup.owners import Owner, give_to_owner
 from orchestrator.cli.backup.packing import pack_volume
 from orchestrator.cluster.owner_labels import PODMAN_MARKER
 from orchestrator.daemon.datadir import DataDirContents
 from orchestrator.daemon.runtime_choice import read_last_runtime
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
-from orchestrator.private_files import create_private_directory, sync_directory
+from orchestrator.private_files import create_private_directory
 from orchestrator.store.backup import read_snapshot_values
-
-VOLUME_KEYS = resource_prefix("", "persistentvolumes")
 
 
 def list_volumes(contents: DataDirContents) -> dict[str, Path]:
@@ -93,38 +88,6 @@ def list_uncovered_nodes(snapshot: Path, volume_names: Collection[str]) -> list[
             if is_local and path and Path(path).name not in volume_names:
                 nodes.update(list_volume_nodes(volume["spec"]))
     return sorted(nodes)
-
-
-def list_replaced_volumes(staging: Path, data_dir: Path) -> list[Path]:
-    """The volumes in ``data_dir`` that the volumes in ``staging`` would replace."""
-    paths = (data_dir / CLAIMS_DIRECTORY / path.name for path in sorted(staging.glob(f"{CLAIMS_DIRECTORY}/*")))
-    return [path for path in paths if os.path.lexists(path)]
-
-
-def install_volumes(staging: Path, data_dir: Path, engine: VolumeEngine, owner: Owner | None) -> list[str]:
-    """Move the volumes of ``staging`` into place, and volumes of the same names aside. Other volumes stay.
-
-    After a crash a volume is the old volume, the restored volume or missing. Returns notes for the user.
-    """
-    root, notes = data_dir / CLAIMS_DIRECTORY, []
-    create_private_directory(root)
-    give_to_owner([root], owner)
-    # The directory may be on another disk, so the volumes are copied there before any volume is replaced.
-    scratch = Path(tempfile.mkdtemp(prefix=".restore-", dir=root))
-    try:
-        volumes = sorted(staging.glob(f"{CLAIMS_DIRECTORY}/*"))
-        replaced = list_replaced_volumes(staging, data_dir)
-        move_directories(volumes, scratch, data_dir, engine)
-        if replaced:
-            aside = Path(tempfile.mkdtemp(prefix=f"replaced-{datetime.now(UTC):%Y%m%dT%H%M%SZ}-", dir=data_dir))
-            move_directories(replaced, aside / CLAIMS_DIRECTORY, data_dir, engine)
-            give_to_owner([aside, aside / CLAIMS_DIRECTORY], owner)
-            notes.append(f"the volumes that were there before are in {aside}; delete them when you no longer need them")
-        move_directories([scratch / path.name for path in volumes], root, data_dir, engine)
-    finally:
-        remove_extracted_files(scratch, engine)
-    sync_directory(root)
-    return notes
 
 
 def move_directories(paths: list[Path], target: Path, data_dir: Path, engine: VolumeEngine) -> None:

@@ -9,8 +9,13 @@ from actors import Ask
 VOLUMES_PATH: Final = "podium/v1/volumes"
 """The path of the kubelet's HTTPS API that accepts these requests."""
 
-DirectoryAction = Literal["inspect", "create", "remove"]
-HTTP_METHODS: Final[dict[DirectoryAction, str]] = {"inspect": "GET", "create": "PUT", "remove": "DELETE"}
+DirectoryAction = Literal["inspect", "create", "remove", "vacate"]
+HTTP_METHODS: Final[dict[DirectoryAction, str]] = {
+    "inspect": "GET",
+    "create": "PUT",
+    "remove": "DELETE",
+    "vacate": "POST",
+}
 
 
 class VolumeDirectory(msgspec.Struct, frozen=True):
@@ -24,16 +29,20 @@ class VolumeDirectory(msgspec.Struct, frozen=True):
     has_files: bool = False
     siblings: tuple[str, ...] = ()
     """The names of all the machine's volume directories that have files, if the request has asked for them."""
+    users: tuple[str, ...] = ()
+    """After ``vacate``, the names of the node's pods that have not stopped yet."""
 
 
 class ManageVolumeDirectory(Ask[VolumeDirectory], wire_name="orchestrator.client.nodes.volumes.ManageVolumeDirectory"):
     """Inspect, create or remove the directory of a local volume, and reply with its state afterwards.
 
     Each action can be repeated. ``path`` is the path in the PersistentVolume, and ``legacy`` says whether
-    ``api.volumes.is_legacy_volume`` is true of that PersistentVolume.
+    ``api.volumes.is_legacy_volume`` is true of that PersistentVolume. For a restore, ``vacate`` begins to stop the
+    pods of ``claim``, which is ``NAMESPACE/NAME``.
     """
 
     action: DirectoryAction
     path: str
     legacy: bool = False
     with_siblings: bool = False
+    claim: str = ""

@@ -27,6 +27,7 @@ from orchestrator.api.volumes import (
     SELECTED_NODE,
     VOLUME_TYPE,
     build_node_affinity,
+    format_directory_prefix,
     get_volume_path,
     has_provisioned_directory,
     is_legacy_volume,
@@ -73,8 +74,6 @@ NODE_PATH_REFUSAL = (
     "the class has the parameter nodePath, but the built-in provisioner keeps volumes in the data directory: "
     "install local-path-provisioner, or use a class without that parameter"
 )
-MAX_PREFIX_LENGTH = 200
-"""The most characters of namespace and claim in a directory's name, which may have 255 with the volume's name."""
 SHARED_MODES = frozenset({"ReadWriteMany", "ReadOnlyMany"})
 NODE_RETRY_SECONDS = 5.0
 """The delay after a node did not answer or refused. It does not grow, so a node that returns is served at once."""
@@ -111,7 +110,7 @@ def get_requested_size(claim: View) -> str:
 
 
 def build_volume_path(claim: View, base_path: str) -> str:
-    return f"{base_path}/{f'{claim.namespace}-{claim.name}'[:MAX_PREFIX_LENGTH]}-pvc-{claim.uid}"
+    return f"{base_path}/{format_directory_prefix(claim.namespace, claim.name)}-pvc-{claim.uid}"
 
 
 def build_volume(claim: View, storage_class: View, path: str, nodes: tuple[str, ...]) -> Object:

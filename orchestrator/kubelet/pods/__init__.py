@@ -10,5 +10,6 @@ In reading order:
 - ``plan``, ``termination_plan``, ``restart``, ``backoff``, ``retries`` (pure: decide what to do), ``action``
 - ``executor``, ``stopper`` (signals), ``hook`` (lifecycle hooks), ``events``
 - ``boundary`` (keeps an exception within its pod), ``unreadable``, ``teardown`` (ends a suspended pod)
+- ``vacating`` (stops the pods of a claim that is being restored)
 - ``resize`` (pure), ``resizer`` (in-place resize)
 """

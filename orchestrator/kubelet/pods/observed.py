@@ -65,7 +65,7 @@ class ContainerState(msgspec.Struct, gc=False):
     restart_reason: str = ""
     """Why the container must be restarted; empty if it need not."""
     replaced_attempt: int = -1
-    """The attempt that was stopped because its image has changed. The next one starts whatever the restart policy."""
+    """The attempt that was stopped for a new image or a restore. The next one starts whatever the restart policy."""
     unhealthy_attempt: int = -1
     """The attempt that had failed a probe when the next one was created. The runtime may not report that one yet."""
     next_attempt: int = 0
@@ -117,6 +117,8 @@ class ObservedPod(msgspec.Struct, gc=False):
     stop_by: float | None = None
     """When the pod must have ended because its node stops. It stays in the API, and its restart policy applies at the
     next start."""
+    is_vacating: bool = False
+    """Whether the pod must stop and start again, because one of its claims is being restored."""
     lost_containers: tuple[RuntimeContainer, ...] | None = None
     """The attempts that ended before this kubelet started and that the runtime no longer has, such as after ``podium
     down``, and the attempts that the kubelet has refused. None until the pod is first observed."""
@@ -188,7 +190,7 @@ class ObservedPod(msgspec.Struct, gc=False):
         return container is not None and container.state is RunState.RUNNING
 
     def is_replaced(self, name: str) -> bool:
-        """Whether the container's latest attempt was stopped to start one with a new image."""
+        """Whether the container's latest attempt was stopped in order to start another."""
         state = self.container_states.get(name)
         return state is not None and state.replaced_attempt == self.containers[name].attempt
 

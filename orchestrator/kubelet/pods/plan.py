@@ -80,7 +80,7 @@ def _plan_actions(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBui
     overdue = _check_active_deadline(pod, observed, now, builder)
     if overdue is not None:
         return overdue
-    if has_ended(pod, observed) or must_stop_sidecars(pod, observed):
+    if observed.is_vacating or has_ended(pod, observed) or must_stop_sidecars(pod, observed):
         plan_termination(pod, observed, now, builder)
         return None
     source = find_restart_all_trigger(pod, observed)

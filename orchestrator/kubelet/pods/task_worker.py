@@ -8,6 +8,7 @@ from orchestrator.kubelet.pods.action import Action
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.pods.pruned import restore_pruned_containers
 from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.pods.vacating import follow_vacating
 from orchestrator.kubelet.pods.worker import POD_SYNC, PodWorker
 from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
 
@@ -74,6 +75,8 @@ class TaskPodWorker(PodWorker):
         restore_pruned_containers(pod, observed, before, self._clock.time())
         if observed.stop_by is not None and observed.verdict is None:
             observed.verdict = find_stop_verdict(pod, observed)
+        if observed.is_vacating:
+            follow_vacating(pod_state)
         has_sandbox = observed.sandbox is not None and observed.sandbox.ready
         if observed.containers and (observed.stop_by is not None or (is_first and not has_sandbox)):
             self._publish_status(pod_state)  # The stored status may still say that the pod runs.

@@ -76,5 +76,6 @@ class RemoteKubelet(Actor):
     async def _manage_volume_directory(self, request: ManageVolumeDirectory) -> VolumeDirectory:
         query = {"path": request.path, "legacy": "true" if request.legacy else "false"}
         query |= {"siblings": "true"} if request.with_siblings else {}
+        query |= {"claim": request.claim} if request.claim else {}
         body = await self._client.request(HTTP_METHODS[request.action], VOLUMES_PATH, query)
         return msgspec.json.decode(body, type=VolumeDirectory)

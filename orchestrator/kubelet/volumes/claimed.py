@@ -18,6 +18,7 @@ from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.access import VolumeAccess
+from orchestrator.kubelet.volumes.holds import is_held
 from orchestrator.kubelet.volumes.host_path import CREATED_TYPES, HostPathProvider
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
@@ -25,6 +26,8 @@ from orchestrator.kubelet.volumes.mount_options import asks_for_read_only, check
 from orchestrator.kubelet.volumes.node_files import NodeFiles
 from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group, has_fs_group, keep_root_mismatched
 from orchestrator.kubelet.volumes.sources import VolumeSources
+
+BEING_RESTORED = "`podium backup restore` is replacing the files of the claim"
 
 log = Log(name="orchestrator.kubelet")
 
@@ -83,6 +86,9 @@ class ClaimedVolumes:
             check_protections(await self._sources.get_bound_volume_name(pod, volume), location.options)
             self.mount_options.setdefault(pod.uid, {})[volume["name"]] = location.options
         users = self._users.setdefault(location.path, set())
+        if location.provisioned and await asyncio.to_thread(is_held, location.path):
+            users.discard(pod.uid)  # The new files need the pod's fsGroup.
+            raise RuntimeFailure("FailedMount", BEING_RESTORED)
         if pod.uid in users:
             return
         group = volume_access.group if location.managed and not asks_for_read_only(location.options) else None
@@ -112,6 +118,8 @@ class ClaimedVolumes:
         """The path of a volume, checked again for each container, because a runtime creates a missing mount source."""
         location = await self._locate_volume(pod, volume)
         await asyncio.to_thread(_ensure_path_exists, location)
+        if location.provisioned and await asyncio.to_thread(is_held, location.path):
+            raise RuntimeFailure("FailedMount", BEING_RESTORED)
         return location.path
 
     async def is_managed(self, pod: Pod, volume: Object) -> bool:
