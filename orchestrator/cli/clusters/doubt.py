@@ -52,5 +52,5 @@ def find_other_current_cluster() -> str:
             return f"--cluster {name}"
     if kubeconfig_files.is_in_data_dir(path := current.path.resolve()):
         return "" if path.is_relative_to(default.resolve()) else f"--data-dir {quote(str(path.parent))}"
-    is_merged = current.has_cluster and current.name.startswith(f"{named_clusters.DEFAULT_CONTEXT}-")
-    return "--data-dir DIR" if is_merged else ""
+    is_merged = current.has_cluster and current.name == named_clusters.DEFAULT_CONTEXT
+    return "--data-dir DIR" if is_merged and named_clusters.holds_cluster(default) else ""

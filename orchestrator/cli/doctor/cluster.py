@@ -113,6 +113,7 @@ def _check_daemon(record: DaemonRecord, data_dir: Path) -> Iterator[Finding]:
         yield report_warning("version", f"the daemon is {record.version}, but this command is {__version__}", remedy)
     if record.runtime == "docker" and (reason := read_router_state(data_dir / NETWORK_DIRECTORY).explain_inactivity()):
         message = f"NetworkPolicies have no effect, and the daemon forwards Services itself, because {reason}"
+        message += "; on a rootless engine, pods also lose host.docker.internal while the machine is offline"
         yield report_warning("router", message, "correct that, then restart the cluster")
     if record.runtime == "process":
         message = "pods run as processes, so ordinary images such as nginx do not start"

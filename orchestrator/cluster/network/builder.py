@@ -64,7 +64,7 @@ TRANSLATED_DNS_PORT = 10253
 MACHINE_NAME = "host.docker.internal"
 OUTER_MACHINE_VARIABLE = "PODIUM_OUTER_MACHINE"
 """The address of the user's machine, which the entry point sets for a daemon in a container."""
-RESOLV_CONF = Path("/etc/resolv.conf")
+RESOLV_CONF, HOSTS_FILE = Path("/etc/resolv.conf"), Path("/etc/hosts")
 
 
 class NetworkBuilder:
@@ -249,9 +249,7 @@ class NetworkBuilder:
         """The factory of the Ingress router, which listens at the same addresses as NodePorts."""
         if not self._has_real_nodes or not self._config.ingress.enabled:
             return None
-        # The status of an Ingress shows the first address of each IP family.
-        addresses = (*list_network_addresses(self._config), *self.list_external_addresses(), *self.list_external_ipv6())
-        addresses = tuple(dict.fromkeys(addresses))
+        addresses = self._list_ingress_addresses()
 
         def create_router() -> IngressRouter:
             from orchestrator.network.ingress.router import IngressRouter
@@ -273,6 +271,19 @@ class NetworkBuilder:
             )
 
         return create_router
+
+    def _list_ingress_addresses(self) -> tuple[str, ...]:
+        """The status of an Ingress shows the first address of each IP family."""
+        addresses = (*list_network_addresses(self._config), *self.list_external_addresses(), *self.list_external_ipv6())
+        return tuple(dict.fromkeys(addresses))
+
+    def _find_ingress_address_for_pods(self) -> str:
+        """Empty if the router is off, or listens only where a pod has its own loopback."""
+        node = next(map(self.get_node_address, list_node_names(self._config)), LOOPBACK)
+        if self._contained is not None and self._pods_reach_alias:
+            router = self._contained.router.get_addresses()
+            node = router.translate_address(router.node_alias)
+        return node if self._config.ingress.enabled and not addresses.is_loopback_host(node) else ""
 
     @property
     def _pods_reach_alias(self) -> bool:
@@ -371,8 +382,11 @@ class NetworkBuilder:
     def create_dns_factory(self, informers: Informers, recorder: EventRecorder) -> Callable[[], DnsServer] | None:
         if not self._has_real_nodes or not self._reachable:
             return None
+        from orchestrator.network.dns.entry_names import EntryNames, IngressAddresses
+        from orchestrator.network.dns.hosts_file import HostsFile
         from orchestrator.network.dns.server import DnsServer
 
+        ingress = IngressAddresses(self._list_ingress_addresses(), self._find_ingress_address_for_pods())
         upstream = MachineNameservers(RESOLV_CONF, self._network.dns_address, time.monotonic)
         port = DNS_PORT if self._network.is_root or self._sockets else UNPRIVILEGED_DNS_PORT
         return partial(
@@ -387,6 +401,7 @@ class NetworkBuilder:
             hosts=self._list_hosts_of_pods(),
             servers_by_zone=self._config.dns.get("forward", {}),
             recorder=recorder,
+            entry_names=EntryNames(HostsFile(HOSTS_FILE), ingress),
         )
 
     def _list_machine_addresses(self) -> Sequence[str]:
@@ -394,7 +409,8 @@ class NetworkBuilder:
         if outer := os.environ.get(OUTER_MACHINE_VARIABLE):
             return [outer]
         if self._contained is not None:
-            return [self._contained.gateway] if self._contained.gateway else CurrentExternalAddress()
+            gateway = self._contained.gateway
+            return [gateway] if gateway else CurrentExternalAddress(self._network.resolver_address)
         return [self.get_node_address(name) for name in list_node_names(self._config)[:1]]
 
 

@@ -7,10 +7,14 @@ from orchestrator.cluster.host import addresses
 
 
 class CurrentExternalAddress(Sequence[str]):
-    """Has the address that the machine has at the time of each use, or nothing while the machine is offline."""
+    """Has the address that the machine has at the time of each use, or ``relay`` while it has none of IPv4."""
+
+    def __init__(self, relay: str) -> None:
+        self._relay = relay
 
     def __getitem__(self, index: Any) -> Any:
-        return list(filter(None, [addresses.external_address()]))[index]
+        address = addresses.external_address()
+        return [address if "." in address else self._relay][index]
 
     def __len__(self) -> int:
-        return 1 if addresses.external_address() else 0
+        return 1

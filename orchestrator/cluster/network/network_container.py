@@ -31,6 +31,7 @@ from orchestrator.machine_network.usage import is_local_address
 from orchestrator.network.proxy.addresses import is_outside_range
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.router.client import RouterClient, build_program
+from orchestrator.network.router.machine_relay import MachineRelay
 from orchestrator.network.routes.connection_redirect import ConnectionRedirector
 from orchestrator.network.routes.sockets import ContainerSockets
 
@@ -122,11 +123,12 @@ class ContainerServiceAddresses:
             raise ConfigError("runtime", text) from None
         self.enable_pod_access()
 
-    async def start_container(self, system: System) -> None:
-        """Start the actor that keeps the network container running. Call it after ``prepare``."""
+    async def start_container(self, system: System, relay_address: str) -> None:
+        """Start the actors that keep the network container running and useful. Call it after ``prepare``."""
         await system.spawn(build_component_spec(lambda: NetworkContainerKeeper(self._container), "network-container"))
-        if not self.gateway:  # Probes of running pods would fail without the container.
-            await self.wait_for_container()
+        if not self.gateway:
+            await system.spawn(build_component_spec(lambda: MachineRelay(self.router, relay_address), "machine-relay"))
+            await self.wait_for_container()  # Probes of running pods would fail without the container.
 
     async def wait_for_container(self) -> None:
         """Wait for a limited time. If the container does not start, its keeper logs the reason."""

@@ -6,5 +6,6 @@ informers. May import ``actors``, ``apimachinery``, ``api`` and ``client``.
 In reading order: ``zone`` (the Services and endpoints), ``names`` (pure: what a name leads to), ``messages`` (pure:
 parses and encodes), ``resolver`` (pure: from question to reply), ``zone_feed`` (keeps the zone up to date),
 ``upstream`` (forwards queries), ``aliases`` (follows CNAMEs), ``server`` (the actor),
+``entry_names`` (the machine's names for Ingresses and load balancers), ``hosts_file``,
 ``resolv`` (``resolv.conf`` files).
 """

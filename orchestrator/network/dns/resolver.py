@@ -47,7 +47,7 @@ def _is_in_domain(name: str, domain: str) -> bool:
 
 def _resolve_custom_name(owner: str, targets: Sequence[str], qtype: RdataType) -> list[Record]:
     try:
-        return _build_address_records(owner, [str(ipaddress.ip_address(target)) for target in targets], qtype)
+        return build_address_records(owner, [str(ipaddress.ip_address(target)) for target in targets], qtype)
     except ValueError:
         return [Record(owner, RdataType.CNAME, targets[0])]
 
@@ -66,7 +66,7 @@ def _add_cluster_records(reply: Reply, labels: list[str], zone: Zone, domain: st
     elif qtype == RdataType.SRV:
         _add_srv_records(reply, addresses, domain)
     elif addresses and qtype in ADDRESS_TYPES:
-        reply.answers.extend(_build_address_records(owner, (target.address for target in addresses), qtype))
+        reply.answers.extend(build_address_records(owner, (target.address for target in addresses), qtype))
     elif targets and not addresses:
         reply.answers.extend(_resolve_alias(reply, targets[0].address, zone, domain, aliases))
 
@@ -89,10 +89,10 @@ def _add_srv_records(reply: Reply, targets: Sequence[Target], domain: str) -> No
         weight = max(1, TOTAL_WEIGHT // len(targets))
         reply.answers.append(Record(reply.question.name, RdataType.SRV, f"0 {weight} {port} {name}.{domain}"))
     for name, address in dict.fromkeys((target.name, target.address) for target in usable):
-        reply.additional.extend(_build_address_records(f"{name}.{domain}", [address], RdataType.ANY))
+        reply.additional.extend(build_address_records(f"{name}.{domain}", [address], RdataType.ANY))
 
 
-def _build_address_records(owner: str, addresses: Iterable[str], qtype: RdataType) -> list[Record]:
+def build_address_records(owner: str, addresses: Iterable[str], qtype: RdataType) -> list[Record]:
     records = []
     for address in dict.fromkeys(addresses):
         record_type = RdataType.AAAA if ":" in address else RdataType.A

@@ -21,6 +21,7 @@ from orchestrator.health import BackgroundWork
 from orchestrator.http.limits.connections import ConnectionTable
 from orchestrator.http.limits.listener import Listener, bind_sockets, make_stream_factory
 from orchestrator.network.dns.aliases import find_unresolved_cname, follow_cnames
+from orchestrator.network.dns.entry_names import EntryNames
 from orchestrator.network.dns.messages import (
     ADDRESS_TYPES,
     MAX_TCP_BYTES,
@@ -103,7 +104,9 @@ class DnsServer(Actor):
         servers_by_zone: Mapping[str, Sequence[str]] | None = None,
         recorder: EventRecorder | None = None,
         resolver_host: str = "",
+        entry_names: EntryNames | None = None,
     ) -> None:
+        self._entry_names = entry_names
         self._resolver_host = resolver_host
         self._recorder = recorder or EventRecorder(None)
         self._feed: ZoneFeed | None = None
@@ -126,6 +129,8 @@ class DnsServer(Actor):
     async def start(self) -> None:
         self._feed = ZoneFeed(self._zone, self.context, self._recorder)
         await self._feed.subscribe(self._informers)
+        if self._entry_names is not None:
+            await self._entry_names.follow(self._informers)
         await self._start_listening()
         if self._resolver_host:
             await self.context.spawn(child(lambda: NodeResolver(self), name="node-resolver"))
@@ -218,6 +223,8 @@ class DnsServer(Actor):
             reply = (
                 resolve_question(query.question, self._zone, self._domain) if self._answers(query.question) else None
             )
+            if reply is None and self._entry_names is not None and not self._replacement_servers:
+                reply = self._entry_names.resolve(query.question)
         except Exception as error:
             return query, self._report_exception(query.question, error)
         if reply is not None and reply.code == Rcode.NXDOMAIN and self._feed and not self._feed.is_complete:
@@ -272,6 +279,8 @@ class DnsServer(Actor):
         """
         self._forwarded += 1
         reply = await self._choose_upstream(query.question).forward_query(data, any_size=any_size)
+        if reply and self._entry_names and (corrected := self._entry_names.correct_reply(query.question, reply)):
+            return self._encode_reply(query, corrected, query.max_udp_reply_bytes)
         return reply or encode_reply(query, Reply(query.question, Rcode.SERVFAIL), query.max_udp_reply_bytes)
 
     def answer_datagram(self, query: Query, reply: Reply | None, data: bytes, send: Any) -> None:
@@ -332,6 +341,7 @@ class NodeResolver(DnsServer):
         host, port = parent._resolver_host, parent._port
         super().__init__(parent._informers, domain=parent._domain, host=host, port=port, sockets=parent._sockets)
         self._zone, self._upstream, self._upstreams_by_zone = parent._zone, parent._upstream, parent._upstreams_by_zone
+        self._entry_names = parent._entry_names
 
     async def start(self) -> None:
         await self._start_listening()

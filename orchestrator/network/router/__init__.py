@@ -11,6 +11,7 @@ The router loads the same tables of Services and NetworkPolicies that a daemon w
 | ``policies`` | adapts the rules of policies to a router that is not the pods' machine |
 | ``broadcasts`` | repeats the pods' broadcasts and multicasts while no policy exists |
 | ``entrance`` | the sockets at which the pods of a rootless engine reach Ingresses |
+| ``machine_relay`` | leads the pods of a rootless engine to the machine while that is offline |
 | ``checks`` | finds out whether the machine has all that the router needs |
 
 ``machine_network.pod_routes`` and ``pod_guard`` lead the packets of pods here, and ``cluster.network.router`` decides

@@ -92,8 +92,8 @@ def test_a_node_gets_an_ipv6_address_that_programs_can_listen_at(tmp_path: Path)
 
 
 def test_the_name_of_the_machine_follows_its_address(monkeypatch: pytest.MonkeyPatch) -> None:
-    zone = Zone({"host.docker.internal": CurrentExternalAddress()})
+    zone = Zone({"host.docker.internal": CurrentExternalAddress("10.96.0.11")})
     for address in "192.0.2.9", "", "198.51.100.9":
         monkeypatch.setattr(addresses, "external_address", lambda address=address: address)
         reply = resolve_question(Question("host.docker.internal", RdataType.A), zone, "cluster.local")
-        assert [record.data for record in reply.answers] == address.split()
+        assert [record.data for record in reply.answers] == [address or "10.96.0.11"]
