@@ -410,7 +410,7 @@ class NetworkBuilder:
             return [outer]
         if self._contained is not None:
             gateway = self._contained.gateway
-            return [gateway] if gateway else CurrentExternalAddress(self._network.resolver_address)
+            return [gateway] if gateway else CurrentExternalAddress(self._network.dns_address)
         return [self.get_node_address(name) for name in list_node_names(self._config)[:1]]
 
 

@@ -162,7 +162,7 @@ class ClusterNetwork:
             self._reachable = False
             self._report_degradation(f"{NO_SERVICES}, because their route cannot be added ({error})", RESTART_REMEDY)
         if self.contained is not None:
-            await self.contained.start_container(system, self.resolver_address)
+            await self.contained.start_container(system, self.dns_address)
         if self.is_routed and not self._config.node_address:
             await self._prepare_node_addresses()
         if self._has_real_nodes and self._config.service_ipv6 is not None:

@@ -33,7 +33,7 @@ TABLE = "table ip podium-machine"
 
 
 class MachineRelay(Actor):
-    """``address`` is an address of the router at which only a name server may listen."""
+    """``address`` is that of cluster DNS, whose other ports are free."""
 
     def __init__(self, client: RouterClient, address: str) -> None:
         self._client = client
