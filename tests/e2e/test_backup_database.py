@@ -15,7 +15,8 @@ from tests.e2e.daemon import CommandFailed
 from tests.e2e.images import IMAGE
 from tests.e2e.ordinary import UID
 from tests.e2e.releases import RELEASES, extract_release
-from tests.e2e.workloads import deployment
+from tests.e2e.workloads import deployment, service
+from tests.laptop.checks import NODE_PORT, build_server
 from tests.laptop.machine import start_laptop
 
 pytestmark = [
@@ -121,6 +122,31 @@ def test_a_database_has_every_row_after_each_kind_of_restore(engine):
         check_and_damage()
         laptop.run("podium reset --yes")
         assert not list(laptop.data_dir.iterdir())
+
+
+@pytest.mark.timeout(900)
+def test_a_reinstalled_database_gets_its_rows_back_while_another_application_answers_every_request():
+    with start_laptop("podman") as laptop:
+        archive, search_path = build_postgres_archive()
+        (laptop.user.home / "postgres.tar").write_bytes(archive)
+        laptop.run(f"podman import --change 'ENV PATH={search_path}' postgres.tar docker.io/library/postgres:local")
+        laptop.run("podium up --detach")
+        deploy(laptop, "postgres:local", START, POSTGRES_ID)
+        ports = [{"port": 80, "targetPort": "http", "nodePort": NODE_PORT}]
+        laptop.apply(deployment("web", build_server("web")), service("web", type="NodePort", ports=ports))
+        query(laptop, "create table numbers as select generate_series(1, 1000) as n")
+        request = f"busybox wget -qO- http://127.0.0.1:{NODE_PORT}"
+        laptop.wait(request)
+        laptop.run(f"(until [ -e done ]; do {request} || echo failed; sleep 0.1; done) >answers 2>&1 &")
+        laptop.run("podium backup create --volumes backup.tar.gz; podium delete deployment/db pvc/data")
+        deploy(laptop, "postgres:local", START, POSTGRES_ID)
+        assert query(laptop, "select count(*) from pg_tables where tablename = $$numbers$$") == "0"
+        assert "default/data" in laptop.run("podium backup restore backup.tar.gz --claim data")
+        assert query(laptop, "select count(*), sum(n) from numbers") == "1000|500500"
+        answers = laptop.run("touch done; cat answers").splitlines()
+        print(f"{len(answers)} requests")
+        assert set(answers) == {"web"}
+        assert list_unknown_entries(laptop.data_dir) == []
 
 
 @pytest.mark.timeout(600)

@@ -5,6 +5,7 @@ import time
 
 from tests.e2e.ordinary import UID
 from tests.e2e.podman_machine import USE_OVERLAY
+from tests.laptop.checks import deploy_workloads, run_in_pod
 from tests.laptop.machine import START_DOCKER
 
 SLEEP_SECONDS = 60
@@ -110,3 +111,18 @@ def restore(laptop, variant):
     laptop.run(USE_OVERLAY)
     laptop.import_image()
     laptop.run(f"podium backup restore backup.tar.gz; rm backup.tar.gz; {UP}")
+
+
+def restore_claim(laptop, variant):
+    """The database loses its files, and gets them back. The other pods keep their containers."""
+    list_others = "podium get pods -l 'app in (web, isolated)' -o 'jsonpath={..containerStatuses[*].containerID}'"
+    laptop.run("podium backup create --volumes backup.tar.gz")
+    others = laptop.run(list_others)
+    if variant == "new-claim":
+        laptop.run("podium delete pod/client pvc/database")
+        deploy_workloads(laptop)
+        laptop.run("podium wait pod/client --for condition=Ready --timeout 180s")
+    else:
+        run_in_pod(laptop, "client", "echo damaged >/database/private/log")
+    laptop.run("podium backup restore backup.tar.gz --claim database; rm backup.tar.gz")
+    assert laptop.run(list_others) == others

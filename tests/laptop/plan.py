@@ -20,6 +20,7 @@ EVENTS = {
     "down_and_up": ["stop-containers", "keep-containers"],
     "backup": [""],
     "restore": ["in-place", "new-home"],
+    "restore_claim": ["same-claim", "new-claim"],
 }
 """The variants of each event."""
 STEPS = 6

@@ -41,8 +41,8 @@ def test_errors_are_classified(error, expected):
 def test_a_digest_proves_a_pull_only_in_the_classic_image_store():
     inspected = {"RepoDigests": ["web@sha256:1"]}
     assert read_pulled_names(inspected, {"DriverStatus": [["Backing Filesystem", "extfs"]]}) == ["web@sha256:1"]
-    assert read_pulled_names(inspected, {"DriverStatus": [["driver-type", "io.containerd.snapshotter.v1"]]}) == []
-    assert read_pulled_names(inspected, {"BuildahVersion": "1.40"}) == []
+    assert read_pulled_names(inspected, {"DriverStatus": [["driver-type", "io.containerd.snapshotter.v1"]]}) is None
+    assert read_pulled_names(inspected, {"BuildahVersion": "1.40"}) is None
 
 
 async def find_logins(name):
