@@ -119,3 +119,24 @@ def test_after_a_reset_the_next_file_does_not_select_its_cluster(podium, user_fi
         podium(line)
     with pytest.raises(CommandError, match="'podium'"):
         find_port()
+
+
+@pytest.mark.parametrize("line", ["reset --yes", "backup restore file --force", "certificate rotate", "store defrag"])
+def test_no_data_changes_while_the_context_leads_to_another_cluster(podium, capsys, line):
+    podium("up -d")
+    podium("up dev -d")
+    assert main(line.split()) == 2
+    assert "add `--cluster dev` or `--cluster default`" in capsys.readouterr().err
+    assert (get_data_dir("default") / "store/log.sqlite").read_text() == "log"
+
+
+def test_a_command_that_reads_data_names_its_cluster_if_the_context_leads_to_another(podium, tmp_path, monkeypatch):
+    podium("up dev -d")
+    podium("up -d")
+    assert "using the cluster" not in podium("backup list")
+    podium("up dev -d")
+    assert "using the cluster default; for that of the current context, add `--cluster dev`" in podium("backup list")
+    assert "using the cluster" not in podium("backup list --cluster default")
+    podium(f"up -d --data-dir {tmp_path / 'other'}")
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "other/kubeconfig"))
+    assert f"add `--data-dir {tmp_path / 'other'}`" in podium("backup list")

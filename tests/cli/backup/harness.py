@@ -1,10 +1,14 @@
 """A data directory and its backup, as fixtures."""
 
 import asyncio
+import shutil
 import time
 
 import pytest
 
+from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY
+from orchestrator.apimachinery.encoded import encode
+from orchestrator.cli.backup.claims import CLAIM_KEYS, VOLUME_KEYS
 from orchestrator.cli.main import main
 from orchestrator.daemon.datadir import LOG_FILE
 from orchestrator.pki.key_directory import KeyDirectory
@@ -19,18 +23,33 @@ from orchestrator.store.raft.entry import HardState, LogEntry
 SECRET = "core/secrets/default/password"
 
 
-def write_log(data_dir, keys, keyring=None, parts=(b"plain text",)):
+def write_log(data_dir, keys, keyring=None, parts=(b"plain text",), objects=None):
     """Write a log with one entry for each key, as a member leaves it that has crashed before it learned of a commit."""
 
     async def append_entries():
         log = EncryptedLog(SqliteLog(data_dir / LOG_FILE), keyring)
         await log.open()
-        commands = [to_command(Batch([Change(key, parts)]), 0) for key in keys]
+        values = dict.fromkeys(keys, parts) | {key: encode(obj).parts() for key, obj in (objects or {}).items()}
+        commands = [to_command(Batch([Change(key, value)]), 0) for key, value in values.items()]
         entries = [LogEntry(index, 1, encode_command(command)) for index, command in enumerate(commands, 1)]
         await log.append(HardState(1, 1, 0), entries)
         await log.close()
 
     asyncio.run(append_entries())
+
+
+def write_claims(data_dir, directories):
+    """Replace the state with one that has these claims. A claim whose directory is "" is pending."""
+    objects = {}
+    for number, (claim, directory) in enumerate(directories.items()):
+        metadata = dict(zip(("namespace", "name"), claim.split("/"), strict=True))
+        objects[CLAIM_KEYS + claim] = {"metadata": metadata, "spec": {"volumeName": directory and f"v{number}"}}
+        objects[f"{VOLUME_KEYS}v{number}"] = {
+            "metadata": {"name": f"v{number}", "annotations": {PROVISIONED_BY: LOCAL_PROVISIONER}},
+            "spec": {"claimRef": metadata, "hostPath": {"path": f"/elsewhere/claims/{directory}"}},
+        }
+    shutil.rmtree((data_dir / LOG_FILE).parent, ignore_errors=True)
+    write_log(data_dir, [], objects=objects)
 
 
 def read_keys(data_dir, keyring=None):

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from orchestrator.cli.backup.attributes import IDENTITY, find_container_id, find_machine_id
-from tests.cli.backup.harness import original, podium, write_file  # noqa: F401
+from tests.cli.backup.harness import original, podium, write_claims, write_file  # noqa: F401
 from tests.e2e.ordinary import UID, ordinary_user
 
 ROOTLESS = [(0, 1000, 1), (1, 200000, 65536)]
@@ -36,6 +36,7 @@ def test_ids_are_translated_between_a_machine_and_its_containers():
 @needs_root
 def test_root_restores_for_the_owner_of_the_directory(podium, original, user, tmp_path):  # noqa: F811
     os.chown(original / "claims/data/file", 999, 998)
+    write_claims(original, {"default/data": "data"})
     podium("backup", "create", tmp_path / "archive", "--volumes", "--data-dir", original)
     data_dir = user.home / "new/.podium"
     for options in ([], ["--force"], ["--force", "--volumes-only"]):

@@ -100,3 +100,16 @@ async def test_damaged_records_open_no_image_until_they_are_deleted(node, policy
     assert node.file.read_text() == "{"
     node.file.unlink()
     assert (await node.provide(policy)).id == IMAGE_ID
+
+
+async def test_an_image_of_unknown_origin_replaces_no_pull_from_its_registry_unless_it_was_loaded(node):
+    async def know_nothing(image_id):
+        return None
+
+    node.is_present, node.list_pulled_names = True, know_nothing
+    assert (await node.provide("Always", image="app:1")).id == IMAGE_ID
+    node.file.write_text('{"grants":{},"pending":{}}')  # As 0.8.0 writes it.
+    with pytest.raises(ImageFailure, match="imagePullPolicy: IfNotPresent"):
+        await node.provide("Always")
+    PullRecords(node.file).record_load([IMAGE_ID])
+    assert (await node.provide("Always")).id == IMAGE_ID

@@ -9,7 +9,10 @@ import pytest
 from orchestrator.kubelet.images.provider import ImageProvider
 from orchestrator.kubelet.images.pull_records import PullRecords
 from orchestrator.kubelet.runtime.docker.images import read_pulled_names
+from orchestrator.kubelet.runtime.docker.podman_names import choose_newest, list_spellings
 from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
+from orchestrator.kubelet.runtime.docker.specification import convert_mounts_with_commas
+from orchestrator.kubelet.runtime.docker.tool import bind_mount
 from orchestrator.kubelet.runtime.errors import ImageFailure
 from orchestrator.kubelet.runtime.pulling import is_missing_or_unreachable
 from orchestrator.kubelet.runtime.runtime import Login, Logins
@@ -114,3 +117,26 @@ async def test_only_a_local_image_replaces_a_failed_pull_on_containerd(tmp_path,
     await check_failed_pulls(
         runtime, lambda name: add_image(containerd.socket, name), lambda host: allow_plain_http(containerd.socket, host)
     )
+
+
+@pytest.mark.parametrize("name", ["shop", "library/shop:latest", "docker.io/shop", "localhost/shop:latest"])
+def test_podman_stores_a_short_name_under_two_names(name):
+    assert list_spellings(name) == ["localhost/shop:latest", "docker.io/library/shop:latest"]
+
+
+@pytest.mark.parametrize("name", ["ghcr.io/a/shop:1", "localhost:5001/shop:1", "shop@sha256:1", "sha256:" + "a" * 64])
+def test_other_names_have_one_spelling(name):
+    assert list_spellings(name) == [name]
+
+
+def test_an_image_that_has_lost_one_spelling_is_the_older_one_whatever_its_date():
+    names = list_spellings("shop:1")
+    built, pulled = ({"Created": f"202{n}-01-01T00:00:00.123456789Z", "NamesHistory": [names[n]]} for n in (0, 1))
+    assert choose_newest([built, pulled], names) is pulled
+    assert choose_newest([built, pulled | {"NamesHistory": names}], names) is built
+
+
+def test_a_helper_container_mounts_a_path_with_a_comma_as_a_bind():
+    plain, comma = bind_mount("/usr"), bind_mount("/Doe, Jane")
+    converted = convert_mounts_with_commas({"Mounts": [plain, comma]})
+    assert converted == {"Mounts": [plain], "Binds": ["/Doe, Jane:/Doe, Jane:ro"]}
