@@ -186,6 +186,10 @@ def suggest_setup_remedy(reason: str, message: str) -> str:
         return "Choose a runAsUser and an fsGroup below 65536, or widen your ranges in /etc/subuid and /etc/subgid."
     if reason == CLAIM_EVENT:
         return "Check the pod's ResourceClaims, and the pod of their DRA driver on the node."
+    if "podium backup restore" in message:
+        return "Wait: the pod starts a few seconds after the restore has ended."
+    if "with encryptionKeys" in message:
+        return "Do as that message says; the node then tries again by itself."
     if "mountOptions" in message:
         return "Remove that option from the PersistentVolume."
     if reason != "FailedCreatePodSandBox":
