@@ -33,6 +33,8 @@ def follow_vacating(pod_state: PodState) -> None:
     pod, observed = pod_state.pod(), pod_state.observed
     if observed.is_stopped():
         observed.is_vacating = observed.volumes_ready = False
+        for state in observed.container_states.values():
+            state.backoff = Backoff()  # The old files may have caused its crashes.
     elif observed.has_running_container() and not observed.is_ending(pod) and not has_ended(pod, observed):
         if pod.spec.restart_policy == "Never":
             observed.verdict = RESTORE_VERDICT
@@ -43,5 +45,4 @@ def follow_vacating(pod_state: PodState) -> None:
 def _restart_running_containers(observed: ObservedPod) -> None:
     for name, container in observed.containers.items():
         if observed.is_running(name):
-            state = observed.container_state(name)
-            state.replaced_attempt, state.backoff = container.attempt, Backoff()
+            observed.container_state(name).replaced_attempt = container.attempt

@@ -3,6 +3,7 @@
 import pytest
 
 from orchestrator.kubelet.pods.action import PrepareVolumes, StopContainer, StopSandbox
+from orchestrator.kubelet.pods.backoff import Backoff
 from orchestrator.kubelet.pods.plan import plan_pod
 from orchestrator.kubelet.pods.vacating import RESTORE_VERDICT, follow_vacating, holds_claim
 from orchestrator.kubelet.volumes.holds import hold_volume, is_held
@@ -32,6 +33,13 @@ def test_a_pod_stops_and_starts_again_although_it_exits_with_success(policy):
     state.observed.sandbox = None
     actions = plan_next(state)
     assert (actions[0], actions[-1].attempt, holds_claim(state, claim)) == (PrepareVolumes(), 1, False)
+
+
+def test_a_pod_that_kept_crashing_starts_at_once_with_the_new_files():
+    state = build_user("Always")
+    state.observed.containers["app"], state.observed.sandbox = exited(), None
+    state.observed.container_state("app").backoff = Backoff(300.0, NOW)
+    assert plan_next(state)[-1].attempt == 1
 
 
 def test_a_pod_that_may_not_restart_fails_as_disrupted():
