@@ -103,7 +103,7 @@ def test_the_guide_on_ingresses_gives_the_machine_and_pods_one_url(laptop):
 def test_the_name_of_a_load_balancer_leads_a_pod_there(laptop):
     ports = [{"port": 8000, "targetPort": "http"}]
     laptop.apply(pod("door", build_server("door")), service("door", type="LoadBalancer", ports=ports))
-    address = laptop.wait("podium get service door -o 'jsonpath={..loadBalancer.ingress[0].ip}'")
+    address = laptop.wait("podium get service door -o 'jsonpath={..loadBalancer.ingress[0].ip}'").strip()
     laptop.system.run(f"(cat /etc/hosts; echo {address} door.test) >/run/door; mount -B /run/door /etc/hosts")
     assert laptop.wait("busybox wget -qO- http://door.test:8000") == "door\n"
     assert laptop.wait("podium exec client -- wget -qO- http://door.test:8000") == "door\n"
