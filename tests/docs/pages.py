@@ -41,6 +41,11 @@ STOP_CLUSTERS = (
 )
 
 
+def list_blocks(guide, language):
+    blocks = BLOCK.finditer((ROOT / f"docs/guides/{guide}.md").read_text())
+    return [block["code"] for block in blocks if block["language"] == language]
+
+
 def build_script(page, *, install):
     """Convert a page to a shell script. Blocks that need a package index are included only with ``install``."""
     commands = [f"trap '{STOP_CLUSTERS}' EXIT"]

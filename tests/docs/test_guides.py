@@ -10,14 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.pages import BLOCK, ROOT, run_script
+from tests.docs.pages import ROOT, list_blocks, run_script
 
 pytestmark = pytest.mark.e2e
-
-
-def list_blocks(guide, language):
-    blocks = BLOCK.finditer((ROOT / f"docs/guides/{guide}.md").read_text())
-    return [block["code"] for block in blocks if block["language"] == language]
 
 
 def run_on_cluster(script, folder, runtime="simulated"):

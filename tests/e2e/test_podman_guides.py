@@ -6,8 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.pages import ROOT
-from tests.docs.test_guides import list_blocks
+from tests.docs.pages import ROOT, list_blocks
 from tests.e2e.binaries import needs_program
 from tests.e2e.images import IMAGE
 from tests.e2e.ordinary import UID
