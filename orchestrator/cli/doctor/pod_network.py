@@ -6,13 +6,15 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from importlib.resources import files
 from ipaddress import ip_address
+from pathlib import Path
 from typing import Any
 
 from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, report_warning
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
-from orchestrator.kubelet.runtime.docker.tool import locate_python
+from orchestrator.kubelet.runtime.docker.tool import SYSTEM_DIRECTORIES, locate_python
+from orchestrator.kubelet.volumes.node_files import INTERPRETER_PATHS
 from orchestrator.machine_network.netlink import read_interface_networks
 
 Object = dict[str, Any]
@@ -105,6 +107,8 @@ def _measure_connections(
 
 def _build_pod(name: str, node: str, argument: str) -> Object:
     python, prefix, paths = locate_python()
+    system = [path for path in paths if path in SYSTEM_DIRECTORIES]  # A node of kind shows no more than these.
+    paths = [*system, *(path for path in INTERPRETER_PATHS if not any(map(Path(path).is_relative_to, system)))]
     volumes = {f"host-{number}": path for number, path in enumerate(paths)}
     container = {
         "name": name,

@@ -10,6 +10,7 @@ had at the upgrade. It refuses other paths that have files, because an empty dir
 
 import os
 import re
+import sys
 import threading
 from collections.abc import Sequence
 from contextlib import suppress
@@ -45,7 +46,12 @@ ROOT_TREES = (
     *("/var/lib/dbus", "/var/lib/dpkg", "/var/lib/rpm"),
 )
 """The directories of the machine that a pod sees if it only reads one of their parents. None has files of users."""
-READABLE_TREES = (*(tree for tree in ROOT_TREES if tree != "/proc"), *SYSTEM_TREES, "/var/log")
+INTERPRETER_PATHS = (
+    os.path.realpath(sys.executable),
+    *(os.path.join(os.path.realpath(sys.base_prefix), name) for name in sorted({"lib", sys.platlibdir})),
+)
+"""The pods of ``podium doctor`` run this Python, which may be installed in a home directory."""
+READABLE_TREES = (*(tree for tree in ROOT_TREES if tree != "/proc"), *SYSTEM_TREES, "/var/log", *INTERPRETER_PATHS)
 """A pod that only reads a path in one of these gets the machine's, until the node has its own."""
 USER_MEMORY = ("/dev/shm", "/dev/mqueue")
 """The node's own directories cover these in the machine's ``/dev``."""

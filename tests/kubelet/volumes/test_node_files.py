@@ -8,7 +8,7 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.host_path import Substitutes
-from orchestrator.kubelet.volumes.node_files import Access, NodeFiles, find_access
+from orchestrator.kubelet.volumes.node_files import INTERPRETER_PATHS, Access, NodeFiles, find_access
 from tests.kubelet.pod_builders import container, manifest, view
 from tests.kubelet.volumes.harness import CLAIM, PLACEMENT, node  # noqa: F401
 
@@ -63,8 +63,8 @@ async def test_a_reader_gets_the_nodes_directory_where_the_machine_has_files_of_
 
 async def test_a_reader_sees_the_machines_system_until_the_node_has_the_path(site):
     site.start()
-    for path in ("/etc", "/usr", "/usr/bin", "/sys"):
-        assert await site.mount(path, "Directory", read_only=True) == Path(path)
+    for path in ("/etc", "/usr", "/usr/bin", "/sys", *INTERPRETER_PATHS):
+        assert await site.mount(path, "", read_only=True) == Path(path)
     own = await site.mount("/usr/bin")
     assert await site.mount("/usr/bin", read_only=True) == own == site.folder / "files/usr/bin"
 
