@@ -116,7 +116,8 @@ def test_the_pods_volumes_keys_and_backups_of_a_server_outlast_the_upgrade(hosts
     server.create_pod("always", "data", "echo >>always; echo start $(wc -l <always); exec sleep 999")
     server.wait_for_log("once", "started")
     server.wait_for_log("always", "start 1")
-    server.manage("backup", "create", "--volumes", archive)
+    consent = ["--unencrypted"] * ("--unencrypted" in server.manage("backup", "create", "--help"))
+    server.manage("backup", "create", "--volumes", *consent, archive)
     cluster_id = server.ask("get", "namespace", "kube-system", "-o", "jsonpath={.metadata.uid}").strip()
     server.manage("down", "--keep-containers")
 
