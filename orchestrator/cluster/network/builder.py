@@ -283,6 +283,10 @@ class NetworkBuilder:
         if self._contained is not None and self._pods_reach_alias:
             router = self._contained.router.get_addresses()
             node = router.translate_address(router.node_alias)
+        elif self._network.switch_range is not None:
+            from orchestrator.cluster.network.switch.processes import MACHINE_ADDRESS
+
+            node = MACHINE_ADDRESS
         return node if self._config.ingress.enabled and not addresses.is_loopback_host(node) else ""
 
     @property
