@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from actors._core.runtime import Runtime
     from actors._core.task_asks import TaskAsks
     from actors.actor import Actor
+    from actors.timer import IdleTimeout
 
 
 class State(Enum):
@@ -64,13 +65,6 @@ class OwnedTimer(Protocol):
 
     def _expire(self) -> None:
         """Called when the instance ends."""
-
-
-class IdleTimer(Protocol):
-    """Measures how long an actor has been idle: ``timer.IdleTimeout``."""
-
-    def touch(self) -> None: ...
-    def cancel(self) -> None: ...
 
 
 class ChildManager(Protocol):
@@ -185,7 +179,7 @@ class Cell:
         self.links: dict[Linked, None] | None = None
         self.tasks: dict[asyncio.Future[Any], bool] | None = None  # the value says whether a drain waits for the task
         self.timers: dict[OwnedTimer, None] | None = None
-        self.idle_timer: IdleTimer | None = None
+        self.idle_timer: IdleTimeout | None = None
         self.random_source: random.Random | None = None
         self.stash: deque[Frame] | None = None
         self.envelopes = NO_ENVELOPES  # the encoded envelope of each message type that the actor sends

@@ -37,8 +37,7 @@ USES = {
     # The public modules take over: see below.
     "orchestrator/kubelet/runtime/process/shim_modules.py": "_accept _signal _socket",
     # No fallback: these files implement event loops, for which asyncio has no public interface. Only tests use them.
-    "actors/testing/loop.py": "_callback _clock_resolution _process_events _ready _scheduled _selector "
-    "_write_to_self",
+    "actors/testing/loop.py": "_callback _clock_resolution _process_events _ready _scheduled _selector _write_to_self",
     "orchestrator/embedding/virtual_time/guest_loop.py": "_clock_resolution _set_running_loop",
 }
 OTHER_LIBRARIES = (
