@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import defaultdict
+from typing import Any
 
 import msgspec
 
@@ -60,11 +61,11 @@ class GuardedLoop(DeterministicLoop):
         super()._advance_to_timer()
         self._turns = 0
 
-    def _run_once(self) -> None:
+    def _process_events(self, event_list: list[Any]) -> None:
         self._turns += 1
         if self._turns > MAX_TURNS:
             raise Livelock(f"{MAX_TURNS} turns of the loop at {self.time():g} s of virtual time")
-        super()._run_once()
+        super()._process_events(event_list)
 
 
 class SeedResult(msgspec.Struct, frozen=True):
