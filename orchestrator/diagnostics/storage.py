@@ -1,11 +1,14 @@
 """Why a claim has no volume."""
 
+from msgspec.structs import replace
+
 from orchestrator.api.reason import MAX_LISTED, format_names
 from orchestrator.api.volumes import DEFAULT_CLASS, DEFAULT_CLASS_ANNOTATIONS
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import find_newest_default
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
+from orchestrator.client.view import View
 from orchestrator.controllers.volumes.matching import explain_unusable_volume, get_storage_class_name
 from orchestrator.diagnostics.indexes import compute_once, group_by_keys
 from orchestrator.diagnostics.other import explain_unknown
@@ -70,10 +73,16 @@ def explain_claim(claim: Object, *, used: bool = False) -> Search[RootCause | No
         return None if used else explain_unknown(PERSISTENTVOLUMECLAIMS, claim, "is not bound")
     provisioner = (storage_class or {}).get("provisioner", NO_PROVISIONER)
     is_delayed = (storage_class or {}).get("volumeBindingMode") == "WaitForFirstConsumer"
-    if provisioner == NO_PROVISIONER and (mismatch := (yield from _explain_volume_mismatch(name, claim))):
+    volumes = (yield from list_views(PERSISTENTVOLUMES)) if provisioner == NO_PROVISIONER else []
+    if volumes and (mismatch := _explain_volume_mismatch(name, claim, volumes)):
         return mismatch
     if is_delayed and SELECTED_NODE_ANNOTATION not in (claim["metadata"].get("annotations") or {}):
-        return None if used else (yield from _explain_delayed_binding(name, claim, class_name))
+        cause = None if used else (yield from _explain_delayed_binding(name, claim, class_name))
+        if volumes is None and cause is not None and cause.state is State.INTENDED:
+            return replace(cause, sentence=f"{cause.sentence}, if a volume fits, which is not known", is_known=False)
+        return cause
+    if volumes is None:
+        return _describe_unchecked_volumes(name, claim, class_name, has_class=storage_class is not None)
     if storage_class is None or provisioner == NO_PROVISIONER:
         return (yield from _explain_missing_class(name, claim, class_name))
     since = storage_class["metadata"].get("creationTimestamp", "")
@@ -146,10 +155,21 @@ def _explain_missing_class(name: str, claim: Object, class_name: str) -> Search[
     )
 
 
-def _explain_volume_mismatch(name: str, claim: Object) -> Search[RootCause | None]:
+def _describe_unchecked_volumes(name: str, claim: Object, class_name: str, *, has_class: bool) -> RootCause:
+    """What can be said about a claim that needs an existing volume, if the volumes cannot be read."""
+    class_text = f"of class {class_name}" if class_name else "without a class"
+    missing = f"storageclass/{class_name} does not exist, and " if class_name and not has_class else ""
+    return RootCause(
+        f"{name} is not bound, and the cause is not known: {missing}the PersistentVolumes could not be checked",
+        f"Ask an administrator whether a volume {class_text} is free and has {_format_size_and_modes(claim['spec'])}.",
+        is_known=False,
+    )
+
+
+def _explain_volume_mismatch(name: str, claim: Object, volumes: list[View]) -> RootCause | None:
     """Why the binder takes no volume of the claim's class; None if the class has no volume, or one that fits."""
-    view, volumes = to_view(claim), (yield from list_views(PERSISTENTVOLUMES))
-    candidates = [volume for volume in volumes or () if get_storage_class_name(volume) == get_storage_class_name(view)]
+    view = to_view(claim)
+    candidates = [volume for volume in volumes if get_storage_class_name(volume) == get_storage_class_name(view)]
     candidates.sort(key=lambda volume: volume.status.get("phase") == "Bound")
     reasons = [reason for volume in candidates if (reason := explain_unusable_volume(volume, view))]
     if not candidates or len(reasons) < len(candidates):

@@ -13,8 +13,9 @@ from orchestrator.embedding.diagnosis import LogSessionOwner
 from orchestrator.ui.log_tail import read_log_tail
 from orchestrator.ui.reasons import build_why_response
 from tests.apiserver import harness
+from tests.diagnostics.parts import object_
 from tests.diagnostics.situations import pod, workload
-from tests.support.grants import BOB, build_binding, build_cluster_role
+from tests.support.grants import BOB, build_binding, build_cluster_role, build_role_without
 
 pytestmark = pytest.mark.cluster(nodes=1)
 JOB = "template: {spec: {restartPolicy: Never, containers: [{name: main, image: app}]}}"
@@ -52,6 +53,23 @@ async def test_the_missing_permission_is_named(cluster, kind, manifest, text):
     with cluster._runtime.let_time_pass():
         response = await build_why_response(cluster._runtime.api, BOB, Subject(kind, "default", "web"))
     assert text in response["sentence"]
+
+
+@pytest.mark.parametrize("mode", ["", "Immediate", "WaitForFirstConsumer"], ids=["no class", "immediate", "delayed"])
+async def test_no_cause_of_a_claim_rests_on_volumes_that_the_user_may_not_list(cluster, mode):
+    if mode:
+        fields = f"provisioner: kubernetes.io/no-provisioner, volumeBindingMode: {mode}"
+        await cluster.apply(object_("StorageClass", "fast", fields, "storage.k8s.io/v1"))
+    volume = "storageClassName: fast, accessModes: [ReadWriteOnce], capacity: {storage: 1Mi}, hostPath: {path: /a}"
+    await cluster.apply(object_("PersistentVolume", "small", f"spec: {{{volume}}}"))
+    await cluster.apply(object_("PersistentVolumeClaim", "web", f"spec: {{{CLAIM}}}"))
+    await cluster.apply([build_role_without("persistentvolumes"), build_binding("no-persistentvolumes")])
+    await cluster.advance(seconds=10)
+    assert "fits no volume of its class" in await cluster.why("pvc/web")
+    subject = Subject(kinds.PERSISTENTVOLUMECLAIMS, "default", "web")
+    sentence = (await build_why_response(cluster._runtime.api, BOB, subject))["sentence"]
+    assert "is not known" in sentence
+    assert sentence.endswith("you may not list persistentvolumes")
 
 
 async def test_a_dry_run_names_a_limit_range_only_to_a_user_who_may_list_limit_ranges():

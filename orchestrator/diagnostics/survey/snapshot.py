@@ -51,7 +51,7 @@ class KindIndex:
 
 
 class Snapshot:
-    """The objects of ``namespace``, or of all namespaces for "". object other read is made once and remembered."""
+    """The objects of ``namespace``, or of all namespaces for "". Any other read is made once and remembered."""
 
     def __init__(self, namespace: str) -> None:
         self.namespace = namespace
