@@ -97,6 +97,21 @@ def test_one_slow_response_does_not_delay_the_next_list_of_problems_but_two_do(p
     assert count_requests(page, PROBLEMS_PATH) == 2
 
 
+def test_a_response_that_keeps_arriving_outlasts_the_time_limit(page):
+    stream = """(_, {signal}) => new Response(new ReadableStream({start(body) {
+        window.sendPart = text => text ? body.enqueue(new TextEncoder().encode(text)) : body.close();
+        signal.onabort = () => body.error(signal.reason);
+    }}))"""
+    set_fault(page, PROBLEMS_PATH, stream)
+    show_screen(page, "")
+    page.clock.run_for(1000)
+    for part in ('{"notes":', '["slow"]', "}"):
+        page.evaluate("part => sendPart(part)", part)
+        page.clock.fast_forward(40_000)
+    page.evaluate("sendPart('')")
+    expect(page.get_by_text("Note: slow")).to_be_visible()
+
+
 def test_the_warning_about_a_failing_list_ends_after_the_user_has_left_that_list(page):
     set_fault(page, "/api/v1/nodes", "() => new Response('', {status: 503})")
     page.clock.resume()

@@ -78,7 +78,7 @@ export interface Call {
   signal?: AbortSignal;
   /** Whether sending it twice does no harm, as it is for every GET. */
   repeatable?: boolean;
-  /** The time limit for all attempts together, including the body of the response. */
+  /** How long the server may be silent, over all attempts together. Each part of the response renews the time. */
   limitMs?: number;
   /** A bearer token to send instead of the session's token. */
   token?: string;
@@ -159,10 +159,22 @@ export async function request<T>(path: string, call: Call = {}): Promise<T> {
 }
 
 export async function requestText(path: string, call: Call = {}): Promise<string> {
-  const signals = [AbortSignal.timeout(call.limitMs ?? LIMIT_MS), call.signal ?? []].flat();
-  return (await send(path, call, AbortSignal.any(signals))).text().catch((problem: unknown) => {
-    throw call.signal?.aborted ? problem : reportOutage();
-  });
+  const silence = new AbortController();
+  let timer = 0;
+  const renewLimit = () => {
+    clearTimeout(timer);
+    timer = window.setTimeout(() => silence.abort(), call.limitMs ?? LIMIT_MS);
+  };
+  renewLimit();
+  try {
+    const { body } = await send(path, call, AbortSignal.any([silence.signal, call.signal ?? []].flat()));
+    const progress = new TransformStream({ transform: (part, output) => (renewLimit(), output.enqueue(part)) });
+    return await new Response(body?.pipeThrough(progress)).text().catch((problem: unknown) => {
+      throw call.signal?.aborted ? problem : reportOutage();
+    });
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
 /** Exchange the code of a link that `podium ui` has made. */
