@@ -278,6 +278,18 @@ def test_a_token_in_curly_quotes_is_refused_with_the_cause(browser, cluster):
     page.context.close()
 
 
+@pytest.mark.nightly
+def test_a_token_with_a_straight_quote_is_judged_by_the_server(browser, cluster):
+    page = open_page(browser)
+    page.goto(create_login_link(cluster).partition("#")[0])
+    page.get_by_label("Or paste a bearer token").fill("it's")
+    with page.expect_request("**/podium/v1/links") as sent:
+        click(page, "Log in")
+    assert sent.value.headers["authorization"] == "Bearer it's"
+    expect(page.get_by_role("alert")).to_contain_text("The token contains the character '")
+    page.context.close()
+
+
 def test_the_shell_opens_in_the_default_container(page, cluster):
     metadata = {"name": "pair", "annotations": {"kubectl.kubernetes.io/default-container": "second"}}
     containers = [{"name": name, "image": "app"} for name in ("first", "second")]

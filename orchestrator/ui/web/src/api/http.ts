@@ -186,9 +186,13 @@ export async function login(code: string): Promise<void> {
 
 /** Log in with a bearer token, such as that of a ServiceAccount. The page keeps only the session, not the token. */
 export async function loginWithToken(token: string): Promise<void> {
-  const [stray] = token.match(/[^!-~]|["'`]/u) ?? [];
-  if (stray) throw new Error(`The token contains ${/\s|\p{C}/u.test(stray) ? "a space or an invisible character" : `the character ${stray}`}. Paste only the token, without quotes.`);
-  const link = await request<{ path: string }>("/podium/v1/links", { method: "POST", token, repeatable: true });
+  const [stray = ""] = token.match(/[^!-~]|["'`]/u) ?? [];
+  const badPaste = new Error(`The token contains ${/\s|\p{C}/u.test(stray) ? "a space or an invisible character" : `the character ${stray}`}. Paste only the token, without quotes.`);
+  // A static token may contain any character that a header can carry.
+  if (/[^ -~]/.test(token)) throw badPaste;
+  const link = await request<{ path: string }>("/podium/v1/links", { method: "POST", token, repeatable: true }).catch((problem: ApiError) => {
+    throw stray && problem.code === 401 ? badPaste : problem;
+  });
   await login(link.path.slice(link.path.indexOf("=") + 1));
 }
 
