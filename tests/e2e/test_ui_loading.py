@@ -112,6 +112,21 @@ def test_a_response_that_keeps_arriving_outlasts_the_time_limit(page):
     expect(page.get_by_text("Note: slow")).to_be_visible()
 
 
+def test_show_more_does_not_wait_for_the_pause_after_a_slow_list(page):
+    slow_page = """() => {
+        const metadata = {continue: "more", resourceVersion: "1"};
+        const rows = [{cells: ["a"], object: {metadata: {name: "a"}}}];
+        const table = Response.json({metadata, rows, columnDefinitions: [{name: "Name"}]});
+        return new Promise(resolve => setTimeout(resolve, 1000, table));
+    }"""
+    set_fault(page, "/api/v1/secrets", slow_page)
+    show_screen(page, "browse/-/v1/secrets")
+    for count in (1, 5, 9, 13):
+        page.clock.run_for(1000 * (count + 2))
+        expect(page.get_by_text(f"{count} shown")).to_be_visible()
+        page.get_by_role("button", name="Show more").click()
+
+
 def test_the_warning_about_a_failing_list_ends_after_the_user_has_left_that_list(page):
     set_fault(page, "/api/v1/nodes", "() => new Response('', {status: 503})")
     page.clock.resume()

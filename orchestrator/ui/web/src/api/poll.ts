@@ -21,7 +21,7 @@ interface Options {
   version?: string;
   /** The least time between the starts of two loads. */
   gapMs?: number;
-  /** Whether the pause grows with the time that a load takes, so that a page cannot keep the server busy. */
+  /** Whether the pause grows with the time that a load takes, so that a page cannot keep the server busy. A new `version` does not wait for it. */
   isCostly?: boolean;
 }
 
@@ -34,6 +34,8 @@ class Loader<T> {
   private isClosed = false;
   private timer = 0;
   private earliest = 0;
+  /** When the pause after a costly load ends. */
+  private restedAt = 0;
   private failures = 0;
   /** How long the load before took; 0 if it failed. */
   private lastTookMs = 0;
@@ -48,7 +50,8 @@ class Loader<T> {
   /** Load again soon. A load that is running may have missed the change, so another one follows it. */
   reload(): void {
     this.isStale = true;
-    if (!this.isBusy) this.schedule(this.earliest - performance.now());
+    const due = this.getTask().version === this.version ? Math.max(this.earliest, this.restedAt) : this.earliest;
+    if (!this.isBusy) this.schedule(due - performance.now());
   }
 
   close(): void {
@@ -74,7 +77,7 @@ class Loader<T> {
     const restMs = isCostly ? Math.min(REST_FACTOR * Math.min(tookMs, this.lastTookMs), MAX_REST_MS) : 0;
     this.lastTookMs = tookMs;
     this.isBusy = false;
-    this.earliest = began + Math.max(gapMs, restMs);
+    [this.earliest, this.restedAt] = [began + gapMs, began + restMs];
     this.failures = isTransient(result.error) ? this.failures + 1 : 0;
     this.report(result);
     if (this.isStale) this.reload();
