@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from orchestrator import Cluster
+from tests.diagnostics.parts import object_
 from tests.e2e.browser import WAIT_MS, create_login_link, launch_chromium, show_screen
 
 pytestmark = [pytest.mark.e2e, pytest.mark.nightly]
@@ -125,6 +126,16 @@ def test_show_more_does_not_wait_for_the_pause_after_a_slow_list(page):
         page.clock.run_for(1000 * (count + 2))
         expect(page.get_by_text(f"{count} shown")).to_be_visible()
         page.get_by_role("button", name="Show more").click()
+
+
+def test_the_search_of_the_timeline_finds_a_name_before_it_has_read_the_fields(page, cluster):
+    for name, value in (("busy", "a"), ("busy", "b"), ("needle", "a")):
+        cluster.apply(object_("ConfigMap", name, f"data: {{key: {value}}}"))
+    set_fault(page, "/podium/v1/history", "() => new Promise(() => {})")
+    page.clock.resume()
+    show_screen(page, "timeline?ns=default&q=needle")
+    expect(page.get_by_role("link", name="configmap/needle")).to_be_visible()
+    expect(page.get_by_text("Still searching the fields of 1 change…")).to_be_visible()
 
 
 def test_the_warning_about_a_failing_list_ends_after_the_user_has_left_that_list(page):

@@ -7,6 +7,8 @@ import { containsWords } from "./text";
 
 /** The changes whose fields a search reads at the same time. Browsers open only six connections to a server. */
 const PARALLEL_READS = 4;
+/** The reads after which a search shows what it has found. */
+const READS_PER_STEP = 40;
 const MAX_REMEMBERED = 50_000;
 const MAX_VALUE = 100;
 /** The characters that a shortened value keeps before its first difference. */
@@ -74,6 +76,8 @@ export function titleOf(change: Change): string {
   return `${change.kind.toLowerCase()}/${change.name}`;
 }
 
+export const keyOf = ({ revision, path }: Change) => `${revision} ${path}`;
+
 /** The fields of each change are read once for all searches. */
 const remembered = new Map<string, string[]>();
 session.listen(() => remembered.clear());
@@ -92,25 +96,32 @@ export async function readChangedFields({ path, revision }: Change): Promise<str
   return lines;
 }
 
-async function matchesWords(change: Change, words: string[]): Promise<boolean> {
-  const heading = `${titleOf(change)} ${change.namespace} ${change.by} ${change.verb}`;
-  if (containsWords(heading, words)) return true;
-  if (!hasFields(change)) return false;
-  const fields = await readChangedFields(change).catch((problem: unknown) => {
-    if (problem instanceof ApiError && problem.code === 403) return [];
-    throw problem;
-  });
-  return containsWords([heading, ...fields].join(" "), words);
-}
+/** A search in the rows of changes. It finds their headings at once, and their fields as these are read. */
+export class ChangeSearch {
+  private readonly fields = new Map<string, string>();
 
-/** The changes whose rows contain all words. The search ends early once its result is no longer wanted. */
-export async function searchChanges(changes: Change[], words: string[], isWanted: () => boolean): Promise<Change[]> {
-  if (!words.length) return changes;
-  const found: Change[] = [];
-  for (let start = 0; start < changes.length && isWanted(); start += PARALLEL_READS) {
-    const batch = changes.slice(start, start + PARALLEL_READS);
-    const results = await Promise.all(batch.map((change) => matchesWords(change, words)));
-    found.push(...batch.filter((_, index) => results[index]));
+  /** The changes whose rows contain all words, and those that may once their fields are read. */
+  match(changes: Change[], words: string[]): { found: Change[]; unread: Change[] } {
+    const { found = [], unread = [] } = Object.groupBy(changes, (change) => {
+      const fields = hasFields(change) ? this.fields.get(keyOf(change)) : "";
+      if (containsWords(`${titleOf(change)} ${change.namespace} ${change.by} ${change.verb} ${fields ?? ""}`, words)) return "found";
+      return fields === undefined ? "unread" : "other";
+    });
+    return { found, unread };
   }
-  return found;
+
+  /** Read the fields of the first few changes. */
+  async readSome(changes: Change[]): Promise<void> {
+    const queue = changes.slice(0, READS_PER_STEP);
+    const work = async () => {
+      for (let change; (change = queue.shift()); ) {
+        const fields = await readChangedFields(change).catch((problem: unknown) => {
+          if (problem instanceof ApiError && problem.code === 403) return [];
+          throw problem;
+        });
+        this.fields.set(keyOf(change), fields.join(" "));
+      }
+    };
+    await Promise.all(Array.from({ length: PARALLEL_READS }, work));
+  }
 }

@@ -3,7 +3,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { useLoad } from "../api/poll";
 import { containsWords } from "../model/text";
-import { type Change, readChangedFields } from "../model/timeline";
+import { type Change, keyOf, readChangedFields } from "../model/timeline";
 
 const SHOWN = 3;
 
@@ -16,7 +16,7 @@ export function ChangedFields({ change, words }: { change: Change; words: string
     observer.observe(line.current!);
     return () => observer.disconnect();
   }, []);
-  const { value: fields = [], error } = useLoad(wasSeen ? `${change.revision} ${change.path}` : "", () => readChangedFields(change));
+  const { value: fields = [], error } = useLoad(wasSeen ? keyOf(change) : "", () => readChangedFields(change));
   const isFound = (field: string) => words.some((word) => containsWords(field, [word]));
   const changes = fields.toSorted((a, b) => Number(isFound(b)) - Number(isFound(a)));
   const rest = changes.length > SHOWN ? [`and ${changes.length - SHOWN} more`] : [];

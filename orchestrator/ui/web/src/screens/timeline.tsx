@@ -1,9 +1,9 @@
 /** The changes in a namespace or the whole cluster, and what differs between any two of their revisions. */
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { readPages, useLoad, usePolled } from "../api/poll";
-import { count, splitWords } from "../model/text";
-import { type Change, type Page, hasFields, searchChanges, titleOf } from "../model/timeline";
+import { count, plural, splitWords } from "../model/text";
+import { type Change, ChangeSearch, type Page, hasFields, keyOf, titleOf } from "../model/timeline";
 import { ChangedFields } from "../parts/changes";
 import { Age, Link, Loading, useLoaded } from "../parts/common";
 import { GapNotes } from "../parts/gaps";
@@ -24,19 +24,15 @@ function buildPath(query: Record<string, string | number | boolean>): string {
 /** The latest changes that contain the words. `steps` counts how often the user has asked for changes. */
 function useChanges(filter: { namespace: string; components: boolean }, words: string[], steps: number, intervalMs?: number) {
   const path = buildPath({ ...filter, limit: words.length ? SEARCHED_PAGE : PAGE });
-  const key = [path, ...words].join(" ");
-  const wanted = useRef("");
-  useEffect(() => {
-    wanted.current = key;
-    return () => void (wanted.current = "");
-  }, [key]);
-  const load = async () => {
-    const pages = await readPages<Page>(path, words.length ? steps * SEARCHED_PAGES : steps);
-    const changes = pages.flatMap((page) => page.changes);
-    const found = await searchChanges(changes, words, () => wanted.current === key);
-    return { ...pages.at(-1)!, changes: found, gaps: pages.flatMap(({ gaps }) => gaps ?? []), readCount: changes.length };
-  };
-  return useLoad(key, load, { version: String(steps), intervalMs, isCostly: words.length > 0 });
+  const [refreshes, setRefreshes] = useState(0);
+  const [search] = useState(() => new ChangeSearch());
+  const load = () => readPages<Page>(path, words.length ? steps * SEARCHED_PAGES : steps);
+  const { value: pages, error } = useLoad(path, load, { version: `${steps} ${refreshes}`, intervalMs, isCostly: words.length > 0 });
+  const changes = pages?.flatMap((page) => page.changes) ?? [];
+  const { found, unread } = search.match(changes, words);
+  const { error: searchError } = useLoad(unread.length ? path : "", () => search.readSome(unread), { version: `${unread[0]?.revision} ${unread.length} ${refreshes}` });
+  const page = pages && { ...pages.at(-1)!, changes: found, gaps: pages.flatMap(({ gaps }) => gaps ?? []), readCount: changes.length, unreadCount: unread.length };
+  return { page, error, searchError: unread.length ? searchError : undefined, reload: () => setRefreshes(refreshes + 1) };
 }
 
 /** Says why the list may not have all changes. */
@@ -58,7 +54,7 @@ export function Timeline() {
   const words = splitWords(query.get("q"));
   // The rows stand still while the user reads older changes or chooses revisions.
   const intervalMs = pageCount > 1 || from || to ? undefined : REFRESH_MS;
-  const { value: page, error, reload } = useChanges({ namespace, components }, words, pageCount, intervalMs);
+  const { page, error, searchError, reload } = useChanges({ namespace, components }, words, pageCount, intervalMs);
   const choice = (name: "from" | "to", chosen: number, { revision }: Change) => (
     <input type="radio" name={name} aria-label={`${name} revision ${revision}`} checked={chosen === revision} onChange={() => go(withQuery({ [name]: String(revision) }), true)} />
   );
@@ -76,6 +72,8 @@ export function Timeline() {
         <span class="quiet">Choose two revisions to compare them.</span>
       </div>
       <GapNotes gaps={page?.gaps ?? []} />
+      {page && page.unreadCount > 0 && <p class="quiet">Still searching the fields of {plural(page.unreadCount, "change")}…</p>}
+      {searchError && <Loading error={searchError} />}
       {!page ? (
         <Loading error={error} />
       ) : (
@@ -92,7 +90,7 @@ export function Timeline() {
             </thead>
             <tbody>
               {page.changes.map((one) => (
-                <tr key={`${one.revision} ${one.path}`}>
+                <tr key={keyOf(one)}>
                   <td>{choice("from", from, one)}</td>
                   <td>{choice("to", to, one)}</td>
                   <td>
@@ -109,7 +107,7 @@ export function Timeline() {
               ))}
             </tbody>
           </table>
-          {!page.changes.length && <p class="quiet">No such change that you may read is recorded{page.next ? " among the latest" : ""}.</p>}
+          {!page.changes.length && !page.unreadCount && <p class="quiet">No such change that you may read is recorded{page.next ? " among the latest" : ""}.</p>}
         </div>
       )}
       {page && <Omissions {...page} />}
