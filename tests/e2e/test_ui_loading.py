@@ -138,6 +138,20 @@ def test_the_search_of_the_timeline_finds_a_name_before_it_has_read_the_fields(p
     expect(page.get_by_text("Still searching the fields of 1 change…")).to_be_visible()
 
 
+def test_a_time_gets_its_age_only_when_the_time_of_the_cluster_is_known(page, cluster):
+    times = "acquireTime: '2020-01-01T00:00:00.000000Z', renewTime: '2200-01-01T00:00:00.000000Z'"
+    cluster.apply(object_("Lease", "times", f"spec: {{{times}}}", "coordination.k8s.io/v1"))
+    page.clock.resume()
+    page.add_init_script("Object.defineProperty(document, 'hidden', {get: () => !window.isShown})")
+    show_screen(page, "object/coordination.k8s.io/v1/leases/default/times")
+    page.reload()
+    future = page.get_by_role("definition").filter(has_text="2200")
+    expect(future).to_be_visible()
+    page.evaluate("window.isShown = true")
+    expect(page.get_by_role("definition").filter(has_text="2020").last).to_contain_text("d ago")
+    expect(future.last).not_to_contain_text("ago")
+
+
 def test_the_warning_about_a_failing_list_ends_after_the_user_has_left_that_list(page):
     set_fault(page, "/api/v1/nodes", "() => new Response('', {status: 503})")
     page.clock.resume()

@@ -4,6 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { clusterTime } from "../api/clock";
 import { useKinds } from "../api/kinds";
+import { useStore } from "../api/store";
 import { type Selector, formatRequirements } from "../model/selectors";
 import { count, formatQuantity } from "../model/text";
 import { objectAddress } from "../router";
@@ -105,10 +106,15 @@ export function renderSelector(selector: Selector | undefined): ComponentChildre
 }
 
 export function renderTime(timestamp: string | undefined): ComponentChildren {
-  if (!timestamp) return null;
+  return timestamp ? <Time timestamp={timestamp} /> : null;
+}
+
+/** A moment, with its age once it is known to be in the past. */
+function Time({ timestamp }: { timestamp: string }) {
+  const now = useStore(clusterTime);
   const text = new Date(timestamp).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
-  return Date.parse(timestamp) > (clusterTime.value ?? Infinity) + CLOCK_LAG_MS ? (
-    text
+  return now === undefined || Date.parse(timestamp) > now + CLOCK_LAG_MS ? (
+    <>{text}</>
   ) : (
     <>
       {text}{" "}
