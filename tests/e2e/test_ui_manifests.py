@@ -194,6 +194,20 @@ def test_a_second_attempt_creates_what_was_deleted_and_doubles_nothing(page, clu
     assert sum(item.metadata.name.startswith("once-") for item in cluster.list("configmaps")) == 1
 
 
+@pytest.mark.parametrize("fault", ["forbidden", "unreachable"])
+def test_a_second_attempt_does_not_double_an_object_that_it_cannot_read(page, cluster, fault):
+    generated = f"{{apiVersion: v1, kind: ConfigMap, metadata: {{generateName: {fault}-}}}}"
+    open_creator(page)
+    with page.route(
+        f"**/configmaps/{fault}-*", lambda route: route.fulfill(status=403) if fault == "forbidden" else route.abort()
+    ):
+        for name, summary in (("Wrong", "1 of 2"), (fault, "2 of 2")):
+            replace_text(page, join_manifests("---", generated, object_("ConfigMap", name)))
+            click(page, "Create")
+            expect(page.get_by_role("status")).to_contain_text(summary)
+    assert sum(item.metadata.name.startswith(f"{fault}-") for item in cluster.list("configmaps")) == 1
+
+
 def test_an_upload_keeps_an_earlier_file_of_the_same_name_until_the_user_removes_it(page):
     open_creator(page)
     for name in ("from-a", "from-b"):

@@ -1,7 +1,7 @@
 /** Creates the objects of a text as `kubectl create -f` does: a refused object does not hold back the others. */
 
 import { probeServer } from "../api/clock";
-import { isResultUnknown, request } from "../api/http";
+import { type ApiError, isResultUnknown, isUnreachable, request } from "../api/http";
 import { type Kind, forgetKinds, loadKinds, pathOf } from "../api/kinds";
 import type { Fields, Obj } from "../api/types";
 import { type Manifest, WRITE_OPTIONS } from "./manifests";
@@ -16,6 +16,8 @@ export interface Creation {
   namespace: string;
   state: "created" | "refused" | "unknown";
   item?: Obj;
+  /** The path of `item`. */
+  path?: string;
   warnings: string[];
   error?: string;
 }
@@ -42,40 +44,48 @@ async function waitUntilEstablished(definitionPath: string): Promise<void> {
   forgetKinds();
 }
 
-async function stillExists(kind: Kind, { metadata }: Obj): Promise<boolean> {
-  const stored = await request<Obj>(pathOf(kind, metadata.namespace, metadata.name)).catch(() => null);
-  return stored !== null && stored.metadata.uid === metadata.uid && !stored.metadata.deletionTimestamp;
+/** An object that cannot be read counts as existing: a manifest with `generateName` would otherwise be created twice. */
+function isGone({ path, item }: Creation): Promise<boolean> {
+  return request<Obj>(path!).then(
+    ({ metadata }) => metadata.uid !== item!.metadata.uid || Boolean(metadata.deletionTimestamp),
+    ({ code }: ApiError) => code === 404,
+  );
 }
 
-/** If the manifest is among the `earlier` ones and its object still exists, that result is taken out and returned. */
-async function createObject(manifest: Manifest, defaultNamespace: string, earlier: Creation[]): Promise<Creation> {
-  const result: Creation = { manifest, namespace: manifest.namespace || defaultNamespace, state: "refused", warnings: [] };
+async function createObject(manifest: Manifest, namespace: string): Promise<Creation> {
+  const result: Creation = { manifest, namespace, state: "refused", warnings: [] };
   let isSent = false;
   try {
     const kind = await resolveKind(manifest);
     if (!kind.namespaced) result.namespace = "";
-    const index = earlier.findIndex((old) => old.item && old.namespace === result.namespace && old.manifest.json === manifest.json);
-    const [old] = index < 0 ? [] : earlier.splice(index, 1);
-    if (old && (await stillExists(kind, old.item!))) return { ...old, manifest };
     isSent = true;
     const item = await request<Obj>(`${pathOf(kind, result.namespace)}?${WRITE_OPTIONS}`, { method: "POST", body: manifest.json, warnings: result.warnings });
-    if (manifest.kind === "CustomResourceDefinition") await waitUntilEstablished(pathOf(kind, "", item.metadata.name));
-    return { ...result, state: "created", item };
+    const path = pathOf(kind, result.namespace, item.metadata.name);
+    if (manifest.kind === "CustomResourceDefinition") await waitUntilEstablished(path);
+    return { ...result, state: "created", item, path };
   } catch (problem) {
     return { ...result, state: isSent && isResultUnknown(problem) ? "unknown" : "refused", error: (problem as Error).message };
   }
 }
 
-/** The result of each manifest. The objects of an `earlier` attempt that still exist are not created twice. */
-export async function* createObjects(manifests: Manifest[], defaultNamespace: string, earlier: Creation[]): AsyncGenerator<Creation> {
-  const unclaimed = [...earlier];
+/** The result of each manifest. `created` has the objects of earlier attempts, which are not created twice, and is kept up to date. */
+export async function* createObjects(manifests: Manifest[], defaultNamespace: string, created: Set<Creation>): AsyncGenerator<Creation> {
+  const unclaimed = [...created];
   let isReachable = true;
   for (const manifest of manifests) {
-    const result: Creation = isReachable
-      ? await createObject(manifest, defaultNamespace, unclaimed)
-      : { manifest, namespace: manifest.namespace || defaultNamespace, state: "refused", warnings: [], error: "It was not sent, because the server does not answer." };
+    const namespace = manifest.namespace || defaultNamespace;
+    const index = unclaimed.findIndex((old) => old.manifest.json === manifest.json && ["", namespace].includes(old.namespace));
+    const [old] = index < 0 ? [] : unclaimed.splice(index, 1);
+    if (old && isReachable && (await isGone(old))) created.delete(old);
+    let result: Creation;
+    if (old && created.has(old)) result = { ...old, manifest };
+    else if (!isReachable) result = { manifest, namespace, state: "refused", warnings: [], error: "It was not sent, because the server does not answer." };
+    else {
+      result = await createObject(manifest, namespace);
+      if (result.item) created.add(result);
+    }
     yield result;
     // Each further manifest would wait for its own time limit.
-    if (result.state === "unknown") isReachable = await probeServer().then(() => true, () => false);
+    if (isReachable && (result.state === "unknown" || isUnreachable.value)) isReachable = await probeServer().then(() => true, () => false);
   }
 }

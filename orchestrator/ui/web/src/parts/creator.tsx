@@ -40,8 +40,8 @@ interface Insertion {
 
 interface Progress {
   insertions: Insertion[];
-  /** The results of the last attempt, if it was incomplete. */
-  earlier: Creation[];
+  /** What has been created since the last complete attempt. */
+  created: Set<Creation>;
 }
 
 const endLine = (text: string) => text.replace(/\r\n?/g, "\n").replace(/(?<!\n)$/, "\n");
@@ -89,7 +89,7 @@ export default function Creator({ namespace }: { namespace: string }) {
   const [error, setError] = useState("");
   const view = useRef<EditorView | null>(null);
   const { restored, keep } = useDraft<Progress>("new objects");
-  const progress = useRef<Progress>(restored?.context ?? { insertions: [{ text: endLine(FIRST_EXAMPLE), isReplaceable: true }], earlier: [] }).current;
+  const progress = useRef<Progress>(restored?.context ?? { insertions: [{ text: endLine(FIRST_EXAMPLE), isReplaceable: true }], created: new Set() }).current;
   const getText = () => view.current!.state.doc.toString();
   const keepDraft = (text: string) => keep(progress.insertions.filter((one) => one.isReplaceable).reduce(removeInsertion, text).trim() ? text : null, progress);
 
@@ -129,14 +129,14 @@ export default function Creator({ namespace }: { namespace: string }) {
     const [text, attempt] = [getText(), [] as Creation[]];
     const manifests = await splitManifests(text);
     setTotal(manifests.length);
-    for await (const result of createObjects(manifests, namespace, progress.earlier)) {
+    for await (const result of createObjects(manifests, namespace, progress.created)) {
       attempt.push(result);
       setResults([...attempt]);
       const culprit = result.state === "refused" && progress.insertions.find((insertion) => containsLine(text, insertion, result.manifest.line));
       if (culprit) culprit.isReplaceable = true;
     }
-    progress.earlier = attempt.every(({ item }) => item) ? [] : attempt;
-    if (progress.earlier.length) return;
+    if (attempt.some(({ item }) => !item)) return;
+    progress.created.clear();
     progress.insertions = [{ text: endLine(text), isReplaceable: true }, ...progress.insertions.filter((one) => findInsertion(text, one) < 0)];
     keepDraft(getText());
   };
