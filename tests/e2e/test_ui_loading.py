@@ -139,14 +139,14 @@ def test_the_search_of_the_timeline_finds_a_name_before_it_has_read_the_fields(p
 
 
 def test_a_time_gets_its_age_only_when_the_time_of_the_cluster_is_known(page, cluster):
-    times = "acquireTime: '2020-01-01T00:00:00.000000Z', renewTime: '2200-01-01T00:00:00.000000Z'"
+    times = "acquireTime: '2020-01-01T00:00:00.000000Z', renewTime: '2200-06-15T00:00:00.000000Z'"
     cluster.apply(object_("Lease", "times", f"spec: {{{times}}}", "coordination.k8s.io/v1"))
     page.clock.resume()
     page.add_init_script("Object.defineProperty(document, 'hidden', {get: () => !window.isShown})")
     show_screen(page, "object/coordination.k8s.io/v1/leases/default/times")
     page.reload()
-    future = page.get_by_role("definition").filter(has_text="2200")
-    expect(future).to_be_visible()
+    future = page.get_by_role("definition").filter(has_text=", 2200")
+    assert "ago" not in future.inner_text()
     page.evaluate("window.isShown = true")
     expect(page.get_by_role("definition").filter(has_text="2020").last).to_contain_text("d ago")
     expect(future.last).not_to_contain_text("ago")
