@@ -164,7 +164,7 @@ class ImageCollector:
         names = image.names or [image.id]
         try:
             for name in names:
-                await self._store.remove_image(name)
+                await self._store.remove_image(name, exact=True)  # The user's build may have another spelling.
         except RuntimeFailure as failure:
             log.info("an image stays", image=names[0], reason=failure.message)
             if not isinstance(failure, ImageInUse):

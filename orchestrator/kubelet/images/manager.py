@@ -33,7 +33,8 @@ class ImageStore(Protocol):
     async def load_images(self, archive: AsyncIterator[bytes]) -> list[str]:
         """Store the images of a tar archive as ``docker save`` writes it; returns their names."""
 
-    async def remove_image(self, name: str) -> None: ...
+    async def remove_image(self, name: str, *, exact: bool = False) -> None:
+        """Unless ``exact``, also remove the other spellings of the name, which other images may have."""
 
 
 @runtime_checkable

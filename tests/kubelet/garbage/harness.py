@@ -45,9 +45,11 @@ class FakeImageRuntime(SimulatedRuntime):
     async def images(self) -> list[NodeImage]:
         return [NodeImage(image_id, [*names]) for image_id, names in self.names.items()]
 
-    async def remove_image(self, name: str) -> None:
+    async def remove_image(self, name: str, *, exact: bool = False) -> None:
         if name == self.busy:
             raise RuntimeFailure("RemoveFailed", "a container uses it")
+        if not exact:
+            await self.remove_image(f"localhost/{name}", exact=True)  # As on Podman.
         self.names.pop(name, None)
         self.names = {
             image_id: [tag for tag in names if tag != name] for image_id, names in self.names.items() if names != [name]

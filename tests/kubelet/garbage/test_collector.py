@@ -42,6 +42,14 @@ async def test_the_least_recently_used_go_from_the_high_threshold_to_the_low(
     assert sorted(engine.names) == ["a", "d"]
 
 
+async def test_a_build_with_the_name_of_a_pulled_image_stays(engine: FakeImageRuntime, tmp_path: Path) -> None:
+    images = make_collector(engine, tmp_path)
+    await use_images(images, "shop:1")
+    engine.names["built"], engine.other_gib = ["localhost/shop:1"], 90
+    await images.collect()
+    assert engine.names == {"built": ["localhost/shop:1"]}
+
+
 async def test_an_image_that_has_lost_all_names_is_deleted_by_its_id(engine: FakeImageRuntime, tmp_path: Path) -> None:
     images = make_collector(engine, tmp_path)
     await use_images(images, "replaced:1")

@@ -379,7 +379,7 @@ class CriRuntime:
     async def load_images(self, archive: AsyncIterator[bytes]) -> list[str]:
         return await image_store.load_images(self._connected_client, archive, self._root)
 
-    async def remove_image(self, name: str) -> None:
+    async def remove_image(self, name: str, *, exact: bool = False) -> None:
         await image_store.remove_image(self._connected_client, name)
 
     async def unpack_image(self, image_id: str, folder: Path) -> None:

@@ -218,9 +218,9 @@ async def load_images(docker: aiodocker.Docker, archive: AsyncIterator[bytes]) -
     return names
 
 
-async def remove_image(docker: aiodocker.Docker, name: str, *, is_podman: bool = False) -> None:
-    """On Podman, every spelling is removed, so that no older image takes over the name."""
-    spellings = podman_names.list_spellings(name) if is_podman else ()
+async def remove_image(docker: aiodocker.Docker, name: str, *, all_spellings: bool = False) -> None:
+    """With ``all_spellings``, no older image of Podman takes over the name."""
+    spellings = podman_names.list_spellings(name) if all_spellings else ()
     for spelling in [each for each in spellings if await _local_image_id(docker, each)] or [name]:
         await _remove_name(docker, spelling)
 

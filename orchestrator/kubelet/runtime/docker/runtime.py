@@ -639,8 +639,8 @@ class DockerRuntime:
     async def load_images(self, archive: AsyncIterator[bytes]) -> list[str]:
         return await images.load_images(self._docker_client, archive)
 
-    async def remove_image(self, name: str) -> None:
-        await images.remove_image(self._docker_client, name, is_podman=self._is_podman)
+    async def remove_image(self, name: str, *, exact: bool = False) -> None:
+        await images.remove_image(self._docker_client, name, all_spellings=self._is_podman and not exact)
 
     async def _find_image_folder(self) -> str:
         """The result is "" if the engine's files are on another machine, such as a virtual machine."""
