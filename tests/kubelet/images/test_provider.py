@@ -1,6 +1,8 @@
 """Which pods may use an image that is present on the node."""
 
 import asyncio
+import json
+from pathlib import Path
 
 import pytest
 
@@ -12,6 +14,8 @@ from orchestrator.kubelet.runtime.runtime import Login, Logins
 
 IMAGE, IMAGE_ID = "registry.example/team/app:1", "sha256:1"
 VALID, WRONG = Login("me", "secret"), Login("me", "guess")
+RELEASED_RECORDS = Path(__file__).with_name("released_pull_records.json")
+"""Written by ``PullRecords`` of 0.8.0 (629cf431) after a pull with ``VALID`` and an interrupted pull."""
 
 
 class Node:
@@ -108,8 +112,9 @@ async def test_an_image_of_unknown_origin_replaces_no_pull_from_its_registry_unl
 
     node.is_present, node.list_pulled_names = True, know_nothing
     assert (await node.provide("Always", image="app:1")).id == IMAGE_ID
-    node.file.write_text('{"grants":{},"pending":{}}')  # As 0.8.0 writes it.
+    node.file.write_bytes(RELEASED_RECORDS.read_bytes())
     with pytest.raises(ImageFailure, match="imagePullPolicy: IfNotPresent"):
         await node.provide("Always")
     PullRecords(node.file).record_load([IMAGE_ID])
     assert (await node.provide("Always")).id == IMAGE_ID
+    assert json.loads(node.file.read_bytes()) == json.loads(RELEASED_RECORDS.read_bytes()) | {"loaded": [IMAGE_ID]}
