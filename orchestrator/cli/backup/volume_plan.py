@@ -18,8 +18,10 @@ UNCHECKED_NOTE = (
 
 
 def has_state(contents: DataDirContents) -> bool:
-    """False for a joined node, and for a machine that is about to replace one."""
-    return contents.kind not in (DataDirKind.EMPTY, DataDirKind.NODE, DataDirKind.RESTORING)
+    """False for a joined node, for a machine that is about to replace one, and for a daemon that has lost its log."""
+    if contents.kind in (DataDirKind.EMPTY, DataDirKind.NODE, DataDirKind.RESTORING):
+        return False
+    return bool(contents.list_logs() or load_settings(contents).store)
 
 
 def plan_volumes(contents: DataDirContents, selection: ClaimSelection) -> tuple[list[Match], list[str]]:

@@ -25,6 +25,18 @@ def test_only_the_volumes_of_the_archive_are_replaced(podium, original, tmp_path
     assert [path.read_text() for path in kept] == ["newer"] * 3
 
 
+def test_volumes_are_restored_where_the_log_is_lost(podium, original, tmp_path):  # noqa: F811
+    write_claims(original, {"default/data": "data"})
+    podium("backup", "create", tmp_path / "archive", "--volumes", "--data-dir", original)
+    write_file(original / "kubeconfig", "")
+    for name in ("store", "claims"):
+        shutil.rmtree(original / name)
+    assert "copied 1 volume" in podium(
+        "backup", "restore", tmp_path / "archive", "--volumes-only", "--data-dir", original
+    )
+    assert (original / "claims/data/file").read_text() == "precious"
+
+
 def test_an_archive_without_volumes_is_refused(podium, original, tmp_path):  # noqa: F811
     podium("backup", "create", tmp_path / "state", "--data-dir", original)
     output = podium("backup", "restore", tmp_path / "state", "--volumes-only", "--data-dir", original, code=1)
