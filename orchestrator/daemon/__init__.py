@@ -14,6 +14,7 @@ node of a cluster on another machine), ``memory/`` (the memory policy),
 the settings and creates the components.
 
 ``setting_changes`` and ``service_range_gate`` refuse settings that would break the existing cluster.
+``joined_nodes`` tells whether other daemons rely on its Service range.
 ``start_failures`` explains a failed start, and ``health_publisher`` keeps the record's degradations current.
 
 ``log/`` decides what the daemon's log says, and ``logger`` writes the lines to ``log_file``.

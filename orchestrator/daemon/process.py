@@ -43,6 +43,7 @@ from orchestrator.daemon.datadir import (
     write_record,
 )
 from orchestrator.daemon.encryption_key import record_key_file, register_key_user
+from orchestrator.daemon.joined_nodes import may_have_joined_nodes
 from orchestrator.daemon.lifecycle import announce_start, check_not_abandoned, open_node_ports, prepare_start
 from orchestrator.daemon.log.run_record import record_run
 from orchestrator.daemon.log.setup import STANDARD_STREAMS, configure_logging, log_as_daemon
@@ -145,8 +146,8 @@ def _resolve_config(config: ClusterConfig) -> ClusterConfig:
     reserve = RangeArbiter(partial(list_other_data_dirs, data_dir)).reserve
     config = assign_service_range(configured, is_available=reserve)
     if not has_kept_pods(data_dir) and read_process_id(data_dir) in (None, os.getpid()):  # No other daemon runs.
-        may_move = has_process_range(configured) and not config.member
-        config = choose_process_network(config, reserve if may_move else None)
+        is_movable = has_process_range(configured) and not config.member
+        config = choose_process_network(config, reserve if is_movable else None, may_have_joined_nodes)
     return resolve_host_port_exposure(config)
 
 

@@ -16,9 +16,9 @@ from orchestrator.apiserver.cause import encode_cause
 from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.registry.allocator import list_cluster_ips
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
-from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.network.service_range import is_movable_range
+from orchestrator.daemon.joined_nodes import NODES_PREFIX, is_joined
 from orchestrator.daemon.setting_changes import SettingChangeError
 from orchestrator.store.protocol import Change, StoreRequest
 
@@ -53,7 +53,7 @@ class ServiceRangeGate(Actor):
         while True:
             try:
                 if self._pods is not None:
-                    nodes = (await self._storage.range(resource_prefix("", "nodes"))).values
+                    nodes = (await self._storage.range(NODES_PREFIX)).values
                     check_pod_range(self._pods, (to_encoded_object(node).decode() for node in nodes))
                 return await self._update_default_range()
             except StatusError as error:  # A member may have lost the majority again.
@@ -120,8 +120,7 @@ def check_pod_range(pods: IPv4Network, nodes: Iterable[Object]) -> None:
     """Raise ``StartError`` if a joined node has addresses in ``pods``."""
     for node in nodes:
         metadata, assigned = node["metadata"], (node.get("spec") or {}).get("podCIDR")
-        is_joined = KUBELET_AUTHORITY_ANNOTATION in (metadata.get("annotations") or {})
-        if is_joined and assigned and pods.overlaps(ip_network(assigned, strict=False)):
+        if is_joined(node) and assigned and pods.overlaps(ip_network(assigned, strict=False)):
             raise StartError(f"podCIDR {pods} overlaps {assigned} of the node {metadata['name']}; set another range")
 
 

@@ -18,6 +18,9 @@ class ProcessMachine(PodmanMachine):
         """The machine has its own /dev/net."""
         subprocess.run([*self.enter, "chmod", "600", "/dev/net/tun"], check=True)
 
+    def permit_pasta(self):
+        subprocess.run([*self.enter, "chmod", "666", "/dev/net/tun"], check=True)
+
     def start_in_background(self, command):
         self.run(f"exec >/dev/null 2>&1; {command} &")
 

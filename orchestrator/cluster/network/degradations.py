@@ -3,7 +3,7 @@
 from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.degradation import Degradation
-from orchestrator.cluster.network.service_range import uses_network_container
+from orchestrator.cluster.network.service_range import is_container_range, uses_network_container
 from orchestrator.health import BackgroundWork
 
 NO_SERVICES = "pods reach neither Services nor DNS"
@@ -40,6 +40,8 @@ def find_service_degradation(config: ClusterConfig, runtime: str, *, has_contain
         problem = f"{NO_SERVICES}, because the Service range {services} was chosen for Docker"
         return Degradation(problem, "start the cluster with `--runtime docker`")
     remedy = "run the daemon as root" if not is_loopback else "create a cluster as root"
+    if runtime == "process" and is_container_range(services):
+        remedy = f"install pasta (package passt) and restart the daemon without its pods, or {remedy}"
     if runtime == "docker" and not config.member and not config.node_name:
         remedy += f", or {NEW_CLUSTER} while a Docker engine runs on this machine"
     return Degradation(f"{NO_SERVICES}, because this user cannot route the Service range {services} to them", remedy)

@@ -28,8 +28,15 @@ SHARED_NETWORK = (
 )
 
 
-def choose_process_network(config: ClusterConfig, reserve: Callable[[str], bool] | None = None) -> ClusterConfig:
-    """Record the decision, and return ``config`` with its Service range. With ``reserve``, the range may change."""
+def choose_process_network(
+    config: ClusterConfig,
+    reserve: Callable[[str], bool] | None = None,
+    must_keep_range: Callable[[ClusterConfig], bool] = lambda config: False,
+) -> ClusterConfig:
+    """Record the decision, and return ``config`` with its Service range. With ``reserve``, the range may change.
+
+    ``must_keep_range`` is asked only if the range would change.
+    """
     if not _has_process_pods_without_root(config):
         return config
     from orchestrator.cluster.network.switch.network import end_switch
@@ -41,7 +48,7 @@ def choose_process_network(config: ClusterConfig, reserve: Callable[[str], bool]
     wants_loopback = config.pod_ipv4 is not None and config.pod_ipv4.is_loopback
     can_have_range = reserve is not None or is_container_range(config.service_cidr)
     is_possible = can_have_range and not wants_loopback and not find_obstacle()
-    if reserve:
+    if reserve and is_possible != is_container_range(config.service_cidr) and not must_keep_range(config):
         config = replace(config, service_cidr=move_process_range(config, reserve, to_loopback=not is_possible))
     if is_possible and is_container_range(config.service_cidr):
         save_range(marker, config.service_cidr)
@@ -74,4 +81,6 @@ def explain_shared_network(*, is_single: bool) -> Degradation:
         return Degradation(SHARED_NETWORK, "run Podium as root, or use a cluster with one daemon")
     if obstacle := find_obstacle():
         return Degradation(f"{SHARED_NETWORK}, because {obstacle.problem}", f"{obstacle.remedy}, {restart}")
-    return Degradation(SHARED_NETWORK, f"{restart} without the settings serviceCIDR and podCIDR")
+    return Degradation(
+        SHARED_NETWORK, f"{restart}, unless it has joined nodes, an external etcd, serviceCIDR or podCIDR"
+    )
