@@ -73,8 +73,7 @@ class RouterAddresses(NamedTuple):
         if self.node_alias:
             # No Service gets an end of its range, and this end is an ordinary address of the whole network.
             yield IPv4Network(self.node_alias), IPv4Network(self.services[-1 if self.services < self.pods else 0])
-            balancers = IPv4Network((b"\x7f" + self.services[0].packed[1:], self.services.prefixlen))
-            if not balancers.overlaps(USUAL_LOOPBACK):
+            if balancers := find_balancer_range(self.services):
                 yield balancers, self.services
 
     def translate_address(self, text: str) -> str:
@@ -83,6 +82,12 @@ class RouterAddresses(NamedTuple):
             return text
         pairs = self.list_aliases()
         return next((str(real[int(address) - int(alias[0])]) for alias, real in pairs if address in alias), "")
+
+
+def find_balancer_range(services: IPv4Network) -> IPv4Network | None:
+    """The loopback addresses of the load balancers of ``services``; None if a pod needs some of them for itself."""
+    balancers = IPv4Network((b"\x7f" + services[0].packed[1:], services.prefixlen))
+    return None if balancers.overlaps(USUAL_LOOPBACK) else balancers
 
 
 def build_route_messages(
@@ -105,7 +110,7 @@ def build_route_messages(
         _build_rule(5, ROUTER_TABLE, EVERYWHERE),
     ]
     rule, guard = _build_guard(addresses, safeguard)
-    tables = (_build_nat_table(aliases) if aliases else b"") + (
+    tables = (build_nat_table(aliases) if aliases else b"") + (
         _build_egress_table(addresses) if safeguard is Safeguard.EGRESS_HOOK else b""
     )
     return {netlink.NETLINK_ROUTE: b"".join(messages) + rule, **nft.pack_batch(tables + guard)}
@@ -160,7 +165,7 @@ def _pack_ports(attribute: int, first: int, last: int) -> bytes:
     return pack_attribute(attribute, struct.pack("HH", min(first, 65534), min(last, 65534)))
 
 
-def _build_nat_table(aliases: Iterable[tuple[IPv4Network, IPv4Network]]) -> bytes:
+def build_nat_table(aliases: Iterable[tuple[IPv4Network, IPv4Network]]) -> bytes:
     rules = [_build_translation(*pair) for pair in aliases]
     return nft.pack_table(nft.NFPROTO_IPV4, [nft.Chain("aliases", "nat", (nft.OUTPUT_HOOK, DNAT_PRIORITY), rules)])
 

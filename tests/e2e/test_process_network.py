@@ -78,6 +78,30 @@ def test_the_machine_reaches_a_node_port_and_forwards_a_port_to_the_localhost_of
     assert switched.wait(f"{CURL} 127.0.0.1:7000") == "sidecar of web1"
 
 
+def test_a_pod_reaches_an_ingress_under_the_name_and_port_that_the_machine_uses(switched):
+    """The client is Python, because curl resolves names below ``localhost`` without DNS."""
+    backend = {"service": {"name": "web", "port": {"number": 80}}}
+    rule = {"host": "web.localhost", "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}}
+    ingress = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": "web"}}
+    switched.apply(ingress | {"spec": {"rules": [rule]}})
+    port = switched.wait("podium get ingress web -o 'jsonpath={.status..ports[0].port}'").strip()
+    url = f"http://web.localhost:{port}"
+    assert switched.wait(f"{CURL} --fail {url}") in ("web1", "web2")
+    program = f"import urllib.request; print(urllib.request.urlopen({url!r}, timeout=5).read().decode())"
+    assert wait_in(switched, "client", f"/usr/bin/python3 -c {shlex.quote(program)}").strip() in ("web1", "web2")
+
+
+def test_a_pod_reaches_a_load_balancer_at_the_address_and_ports_that_the_machine_uses(switched):
+    ports = [{"name": f"p{port}", "port": port, "targetPort": 80} for port in (80, 9000)]
+    switched.apply(build_service("balanced", 0, 0, type="LoadBalancer", selector={"app": "web"}, ports=ports))
+    address, *numbers = switched.wait(
+        "podium get service balanced -o 'jsonpath={.status..ip} {.status..port}' | grep 127"
+    ).split()
+    assert len(numbers) == len(ports)
+    for command in (f"{CURL} {address}:{number}" for number in numbers):
+        assert {switched.wait(command), wait_in(switched, "client", command)} <= {"web1", "web2"}
+
+
 @pytest.mark.nightly
 def test_a_pod_with_the_host_network_reaches_the_machine_and_the_api(switched):
     switched.start_pod("host", FOREVER, hostNetwork=True, dnsPolicy="ClusterFirstWithHostNet")
@@ -152,3 +176,18 @@ def test_pods_of_an_earlier_release_go_on_and_get_their_own_network_at_the_next_
     machine.deny_pasta()
     machine.run(UP)
     assert wait_in(machine, "client", f"{CURL} $WEB_SERVICE_HOST:9000") == "old"
+
+
+@pytest.mark.nightly
+def test_a_cluster_keeps_its_service_range_while_it_has_a_joined_node(machine):
+    machine.deny_pasta()
+    machine.run(UP)
+    join = machine.run("podium token create | grep -o 'podium join https.*'").strip()
+    machine.run(f"{join} --data-dir node --node-name far --runtime process --detach; podium down --data-dir node")
+    address = machine.get("service/kubernetes", ".spec.clusterIP")
+    machine.run("podium down")
+    machine.permit_pasta()
+    assert "unless it has joined nodes" in machine.run(UP)
+    assert machine.get("service/kubernetes", ".spec.clusterIP") == address
+    machine.run("podium delete node far; podium down")
+    assert "share the machine's network" not in machine.run(UP)

@@ -126,6 +126,7 @@ class NetworkBuilder:
             pod_ranges=self._pods.ranges,
             dns_listener=(self._network.dns_address, TRANSLATED_DNS_PORT if self._translates_dns else DNS_PORT),
             resolver_address=self._network.resolver_address,
+            pods_translate_balancers=self._network.switch_range is not None,
         )
         create_installer = partial(_create_dnat_installer, describe_pod_origin(self._pods.runtime, place.pod_ranges))
         metrics_host, metrics_port = split_address(self._config.metrics_addresses.get("kube-proxy", "127.0.0.1:10249"))

@@ -192,6 +192,8 @@ def _iter_external_addresses(service: Object, port: Object, location: ProxyLocat
     spec = service["spec"]
     remapped = _find_remapped_ports(service, port) if spec.get("type") == "LoadBalancer" else {}
     yield from remapped.items()
+    if location.pods_translate_balancers:
+        yield from ((spec["clusterIP"], number) for number in remapped.values())
     for address in (*(spec.get("externalIPs") or ()), *load_balancer_addresses(service)):
         if address not in remapped:
             yield address, port["port"]

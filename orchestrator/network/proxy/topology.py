@@ -24,6 +24,8 @@ class ProxyLocation:
     another port, the proxy leads port 53 to cluster DNS, unless such a Service has endpoints."""
     resolver_address: str = ""
     """The address at which the node resolver listens, at the port of ``dns_listener``."""
+    pods_translate_balancers: bool = False
+    """Whether a pod's connections to the loopback address of a load balancer arrive at the Service's ClusterIP."""
 
     def is_address_of_one_node(self, address: str) -> bool:
         """Whether the machine has several nodes, and ``address`` is not that of all of them."""

@@ -7,14 +7,16 @@ import os
 import socket
 import struct
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from ipaddress import IPv4Address, IPv4Network
 from typing import TYPE_CHECKING
 
 from orchestrator.cluster.network.switch.processes import MACHINE_ADDRESS, TAP_INTERFACE
 from orchestrator.kubelet.runtime.process.bridge import IFF_UP, INTERFACE
 from orchestrator.kubelet.runtime.process.namespace_sockets import create_socket_in_network
-from orchestrator.machine_network.netlink import LOCAL_TABLE, MESSAGE_HEADER
+from orchestrator.machine_network.netlink import LOCAL_TABLE, MESSAGE_HEADER, NETLINK_NETFILTER
+from orchestrator.machine_network.nftables_messages import pack_batch
+from orchestrator.machine_network.pod_routes import build_nat_table, find_balancer_range
 
 if TYPE_CHECKING:
     from pyroute2 import IPRoute
@@ -41,7 +43,7 @@ def create_bridge(switch_pid: int, services: IPv4Network) -> None:
 
 
 def connect_pod(pid: int, ip: str, switch_pid: int, services: IPv4Network) -> None:
-    """Lead the cluster's addresses to the switch, in place of an earlier switch."""
+    """Lead the cluster's addresses, also those of load balancers, to the switch, in place of an earlier switch."""
     pods = get_pod_range(services)
     with _open_netlink(pid) as netlink:
         netlink.link("set", index=LOOPBACK_INDEX, state="up")
@@ -52,6 +54,27 @@ def connect_pod(pid: int, ip: str, switch_pid: int, services: IPv4Network) -> No
         _create_veth(netlink.fileno(), pid, _derive_mac(IPv4Address(ip)), switch_pid)
         _add_address(netlink, INTERFACE, ip, pods.prefixlen)
         netlink.route("add", dst=str(services), gateway=str(pods[1]))
+        if (balancers := find_balancer_range(services)) and _translate_addresses(pid, balancers, services):
+            # This route makes the pod's own address the source.
+            netlink.route("replace", dst=str(balancers), gateway=str(pods[1]), table=LOCAL_TABLE)
+
+
+def _translate_addresses(pid: int, aliases: IPv4Network, real: IPv4Network) -> bool:
+    """Lead the pod's connections from ``aliases`` to ``real``. False if the kernel lacks NAT with nftables."""
+    with (
+        suppress(OSError),
+        create_socket_in_network(pid, socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER) as sock,
+    ):
+        sock.send(pack_batch(build_nat_table([(aliases, real)]))[NETLINK_NETFILTER])
+        return not _has_reply(sock)
+    return False
+
+
+def _has_reply(sock: socket.socket) -> bool:
+    """The kernel carries out a message while it is sent, and replies only with an error."""
+    with suppress(BlockingIOError):
+        return bool(sock.recv(4096, socket.MSG_DONTWAIT))
+    return False
 
 
 def _create_veth(descriptor: int, pid: int, mac: str, switch_pid: int) -> None:

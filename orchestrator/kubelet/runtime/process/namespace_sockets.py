@@ -10,19 +10,22 @@ import sys
 TIMEOUT_SECONDS = 10.0
 PROGRAM = """
 import _socket, ctypes, os, sys
-pid, family, kind = map(int, sys.argv[1:])
+pid, family, kind, protocol = map(int, sys.argv[1:])
 for namespace in [os.open(f"/proc/{pid}/ns/{name}", os.O_RDONLY) for name in ("user", "net")]:
     if ctypes.CDLL(None, use_errno=True).setns(namespace, 0):
         sys.exit(os.strerror(ctypes.get_errno()))
-sock = _socket.socket(family, kind)
+sock = _socket.socket(family, kind, protocol)
 rights = (_socket.SOL_SOCKET, _socket.SCM_RIGHTS, sock.fileno().to_bytes(4, sys.byteorder))
 _socket.socket(fileno=0).sendmsg([b"s"], [rights])
 """
 
 
-def create_socket_in_network(pid: int, family: socket.AddressFamily, kind: socket.SocketKind) -> socket.socket:
+def create_socket_in_network(
+    pid: int, family: socket.AddressFamily, kind: socket.SocketKind, protocol: int = 0
+) -> socket.socket:
     """A new socket in the network namespace of process ``pid``. Blocking. Raises ``OSError``."""
-    command = [sys.executable, "-I", "-S", "-c", PROGRAM, *(str(int(number)) for number in (pid, family, kind))]
+    numbers = (str(int(number)) for number in (pid, family, kind, protocol))
+    command = [sys.executable, "-I", "-S", "-c", PROGRAM, *numbers]
     ours, theirs = socket.socketpair()
     with ours, theirs:
         try:
