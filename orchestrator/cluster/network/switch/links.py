@@ -7,14 +7,14 @@ import os
 import socket
 import struct
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from ipaddress import IPv4Address, IPv4Network
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from orchestrator.cluster.network.switch.processes import MACHINE_ADDRESS, TAP_INTERFACE
 from orchestrator.kubelet.runtime.process.bridge import IFF_UP, INTERFACE
-from orchestrator.kubelet.runtime.process.namespace_sockets import create_socket_in_network
-from orchestrator.machine_network.netlink import LOCAL_TABLE, MESSAGE_HEADER, NETLINK_NETFILTER
+from orchestrator.kubelet.runtime.process.namespace_sockets import create_sockets_in_network
+from orchestrator.machine_network.netlink import LOCAL_TABLE, MESSAGE_HEADER, NETLINK_NETFILTER, NETLINK_ROUTE
 from orchestrator.machine_network.nftables_messages import pack_batch
 from orchestrator.machine_network.pod_routes import build_nat_table, find_balancer_range
 
@@ -28,6 +28,14 @@ TAP_MTU = 65520
 """Pasta passes on data and not packets, so the MTU of the machine's uplink does not apply."""
 
 
+class Namespace(NamedTuple):
+    """The netlink sockets in the network of process ``pid``. They take a while to open."""
+
+    pid: int
+    netlink: IPRoute
+    netfilter: socket.socket | None
+
+
 def get_pod_range(services: IPv4Network) -> IPv4Network:
     """Services have the first half of a range, and pods the second."""
     return list(services.supernet().subnets())[1]
@@ -35,46 +43,38 @@ def get_pod_range(services: IPv4Network) -> IPv4Network:
 
 def create_bridge(switch_pid: int, services: IPv4Network) -> None:
     pods = get_pod_range(services)
-    with _open_netlink(switch_pid) as netlink:
+    with open_namespace(switch_pid) as (_, netlink, _):
         netlink.link("set", index=LOOPBACK_INDEX, state="up")
         netlink.link("add", ifname="pods", kind="bridge", index=BRIDGE_INDEX, address=_derive_mac(pods[1]), state="up")
         netlink.addr("add", index=BRIDGE_INDEX, address=str(pods[1]), prefixlen=pods.prefixlen)
         netlink.route("add", dst=str(services), oif=LOOPBACK_INDEX, type="local", scope="host", table=LOCAL_TABLE)
 
 
-def connect_pod(pid: int, ip: str, switch_pid: int, services: IPv4Network) -> None:
+def connect_pod(pod: Namespace, ip: str, switch_pid: int, services: IPv4Network) -> None:
     """Lead the cluster's addresses, also those of load balancers, to the switch, in place of an earlier switch."""
     pods = get_pod_range(services)
-    with _open_netlink(pid) as netlink:
-        netlink.link("set", index=LOOPBACK_INDEX, state="up")
-        # While the switch is missing, pasta must not look for the cluster's addresses in the machine's networks.
-        netlink.route("replace", dst=str(services.supernet()), type="unreachable")
-        for index in netlink.link_lookup(ifname=INTERFACE):
-            netlink.link("del", index=index)
-        _create_veth(netlink.fileno(), pid, _derive_mac(IPv4Address(ip)), switch_pid)
-        _add_address(netlink, INTERFACE, ip, pods.prefixlen)
-        netlink.route("add", dst=str(services), gateway=str(pods[1]))
-        if (balancers := find_balancer_range(services)) and _translate_addresses(pid, balancers, services):
-            # This route makes the pod's own address the source.
-            netlink.route("replace", dst=str(balancers), gateway=str(pods[1]), table=LOCAL_TABLE)
+    netlink = pod.netlink
+    netlink.link("set", index=LOOPBACK_INDEX, state="up")
+    # While the switch is missing, pasta must not look for the cluster's addresses in the machine's networks.
+    netlink.route("replace", dst=str(services.supernet()), type="unreachable")
+    for index in netlink.link_lookup(ifname=INTERFACE):
+        netlink.link("del", index=index)
+    _create_veth(netlink.fileno(), pod.pid, _derive_mac(IPv4Address(ip)), switch_pid)
+    _add_address(netlink, INTERFACE, ip, pods.prefixlen)
+    netlink.route("add", dst=str(services), gateway=str(pods[1]))
+    if (balancers := find_balancer_range(services)) and _translate_addresses(pod.netfilter, balancers, services):
+        # This route makes the pod's own address the source.
+        netlink.route("replace", dst=str(balancers), gateway=str(pods[1]), table=LOCAL_TABLE)
 
 
-def _translate_addresses(pid: int, aliases: IPv4Network, real: IPv4Network) -> bool:
+def _translate_addresses(netfilter: socket.socket | None, aliases: IPv4Network, real: IPv4Network) -> bool:
     """Lead the pod's connections from ``aliases`` to ``real``. False if the kernel lacks NAT with nftables."""
-    with (
-        suppress(OSError),
-        create_socket_in_network(pid, socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_NETFILTER) as sock,
-    ):
-        sock.send(pack_batch(build_nat_table([(aliases, real)]))[NETLINK_NETFILTER])
-        return not _has_reply(sock)
-    return False
-
-
-def _has_reply(sock: socket.socket) -> bool:
-    """The kernel carries out a message while it is sent, and replies only with an error."""
-    with suppress(BlockingIOError):
-        return bool(sock.recv(4096, socket.MSG_DONTWAIT))
-    return False
+    if netfilter is None:
+        return False
+    netfilter.send(pack_batch(build_nat_table([(aliases, real)]))[NETLINK_NETFILTER])
+    with suppress(BlockingIOError):  # The kernel has carried the message out by now, and replies only with an error.
+        return not netfilter.recv(4096, socket.MSG_DONTWAIT)
+    return True
 
 
 def _create_veth(descriptor: int, pid: int, mac: str, switch_pid: int) -> None:
@@ -102,12 +102,12 @@ def _create_veth(descriptor: int, pid: int, mac: str, switch_pid: int) -> None:
             raise OSError(code, f"the interface to the switch cannot be created: {os.strerror(code)}")
 
 
-def route_to_pasta(pid: int, ip: str) -> None:
-    with _open_netlink(pid) as netlink:
-        index = _add_address(netlink, TAP_INTERFACE, ip, 32)
-        netlink.link("set", index=index, mtu=TAP_MTU)
-        netlink.route("add", dst=f"{MACHINE_ADDRESS}/32", oif=index, scope="link")
-        netlink.route("add", dst="default", gateway=MACHINE_ADDRESS)
+def route_to_pasta(pod: Namespace, ip: str) -> None:
+    netlink = pod.netlink
+    index = _add_address(netlink, TAP_INTERFACE, ip, 32)
+    netlink.link("set", index=index, mtu=TAP_MTU)
+    netlink.route("add", dst=f"{MACHINE_ADDRESS}/32", oif=index, scope="link")
+    netlink.route("add", dst="default", gateway=MACHINE_ADDRESS)
 
 
 def _add_address(netlink: IPRoute, interface: str, ip: str, prefix_length: int) -> int:
@@ -125,13 +125,16 @@ def _derive_mac(address: IPv4Address) -> str:
 
 
 @contextmanager
-def _open_netlink(pid: int) -> Iterator[IPRoute]:
+def open_namespace(pid: int) -> Iterator[Namespace]:
     from pyroute2 import IPRoute
     from pyroute2.netlink.exceptions import NetlinkError
 
-    sock = create_socket_in_network(pid, socket.AF_NETLINK, socket.SOCK_RAW)
+    sockets = create_sockets_in_network(pid, socket.AF_NETLINK, socket.SOCK_RAW, [NETLINK_ROUTE, NETLINK_NETFILTER])
     try:
-        with IPRoute(fileno=sock.detach()) as netlink:
-            yield netlink
+        with ExitStack() as stack:
+            for sock in sockets.values():
+                stack.enter_context(sock)
+            netlink = stack.enter_context(IPRoute(fileno=sockets[NETLINK_ROUTE].detach()))
+            yield Namespace(pid, netlink, sockets.get(NETLINK_NETFILTER))
     except NetlinkError as error:
         raise OSError(error.code, str(error)) from error

@@ -87,13 +87,17 @@ class Switchboard:
 
     def _complete(self, ip: str, pod: _Pod) -> None:
         switch = self._provide_switch()
-        if pod.switch != switch:
-            links.connect_pod(pod.shim.pid, ip, switch.pid, self._services)
-            pod.switch = switch
-            self._save()
-        if pod.pasta is None or not _keep_if_usable(pod.pasta):
-            pod.pasta = _Helper(start_pasta(pod.shim.pid, ip))
-            self._set_up(pod.pasta, partial(links.route_to_pasta, pod.shim.pid, ip))
+        has_pasta = pod.pasta is not None and _keep_if_usable(pod.pasta)
+        if has_pasta and pod.switch == switch:
+            return
+        with links.open_namespace(pod.shim.pid) as namespace:
+            if pod.switch != switch:
+                links.connect_pod(namespace, ip, switch.pid, self._services)
+                pod.switch = switch
+                self._save()
+            if not has_pasta:
+                pod.pasta = _Helper(start_pasta(pod.shim.pid, ip))
+                self._set_up(pod.pasta, partial(links.route_to_pasta, namespace, ip))
 
     def _provide_switch(self) -> Process:
         if (switch := self._state.switch) is None or not _keep_if_usable(switch):

@@ -1,30 +1,44 @@
 """Creates sockets in the network of a process that is in a user namespace of this user.
 
-Only a process with one thread may enter a user namespace, so a short-lived interpreter creates each socket.
+Only a process with one thread may enter a user namespace, so a short-lived interpreter creates the sockets.
 """
 
+import errno
+import os
 import socket
 import subprocess
 import sys
+from collections.abc import Sequence
 
 TIMEOUT_SECONDS = 10.0
 PROGRAM = """
-import _socket, ctypes, os, sys
-pid, family, kind, protocol = map(int, sys.argv[1:])
+import _socket, ctypes, errno, os, sys
+pid, family, kind, *protocols = map(int, sys.argv[1:])
 for namespace in [os.open(f"/proc/{pid}/ns/{name}", os.O_RDONLY) for name in ("user", "net")]:
     if ctypes.CDLL(None, use_errno=True).setns(namespace, 0):
         sys.exit(os.strerror(ctypes.get_errno()))
-sock = _socket.socket(family, kind, protocol)
-rights = (_socket.SOL_SOCKET, _socket.SCM_RIGHTS, sock.fileno().to_bytes(4, sys.byteorder))
-_socket.socket(fileno=0).sendmsg([b"s"], [rights])
+sockets = {}
+for protocol in protocols:
+    try:
+        sockets[protocol] = _socket.socket(family, kind, protocol)
+    except OSError as error:
+        if not sockets or error.errno != errno.EPROTONOSUPPORT:
+            raise
+descriptors = b"".join(sock.fileno().to_bytes(4, sys.byteorder) for sock in sockets.values())
+_socket.socket(fileno=0).sendmsg([bytes(sockets)], [(_socket.SOL_SOCKET, _socket.SCM_RIGHTS, descriptors)])
 """
 
 
-def create_socket_in_network(
-    pid: int, family: socket.AddressFamily, kind: socket.SocketKind, protocol: int = 0
-) -> socket.socket:
+def create_socket_in_network(pid: int, family: socket.AddressFamily, kind: socket.SocketKind) -> socket.socket:
     """A new socket in the network namespace of process ``pid``. Blocking. Raises ``OSError``."""
-    numbers = (str(int(number)) for number in (pid, family, kind, protocol))
+    return create_sockets_in_network(pid, family, kind, [0])[0]
+
+
+def create_sockets_in_network(
+    pid: int, family: socket.AddressFamily, kind: socket.SocketKind, protocols: Sequence[int]
+) -> dict[int, socket.socket]:
+    """The same for the first protocol, and for each further one that the kernel offers, at the cost of one."""
+    numbers = (str(int(number)) for number in (pid, family, kind, *protocols))
     command = [sys.executable, "-I", "-S", "-c", PROGRAM, *numbers]
     ours, theirs = socket.socketpair()
     with ours, theirs:
@@ -35,7 +49,12 @@ def create_socket_in_network(
         if result.returncode:
             reason = result.stderr.decode(errors="replace").strip().rpartition("\n")[2]
             raise OSError(f"the network of process {pid} cannot be entered: {reason}")
-        [descriptor] = socket.recv_fds(ours, 1, 1)[1]
-    sock = socket.socket(fileno=descriptor)
-    sock.set_inheritable(False)
-    return sock
+        offered, descriptors, _, _ = socket.recv_fds(ours, len(protocols), len(protocols))
+    sockets = [socket.socket(fileno=descriptor) for descriptor in descriptors]
+    for sock in sockets:
+        sock.set_inheritable(False)
+    if len(sockets) < len(offered):
+        for sock in sockets:
+            sock.close()
+        raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
+    return dict(zip(offered, sockets, strict=True))
