@@ -14,6 +14,7 @@ pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="onl
 LAST_SHARED_RELEASE = "629cf431"
 CURL = "curl -sS -m 5"
 FOREVER = "exec sleep 3600"
+JOIN = "$(podium token create | grep -o 'podium join https.*') --data-dir node --node-name far --runtime process -d"
 COUNT_HELPERS = "pgrep -fc '[s]witch.program|^[p]as(ta|st)' || true"
 
 
@@ -182,8 +183,7 @@ def test_pods_of_an_earlier_release_go_on_and_get_their_own_network_at_the_next_
 def test_a_cluster_keeps_its_service_range_while_it_has_a_joined_node(machine):
     machine.deny_pasta()
     machine.run(UP)
-    join = machine.run("podium token create | grep -o 'podium join https.*'").strip()
-    machine.run(f"{join} --data-dir node --node-name far --runtime process --detach; podium down --data-dir node")
+    machine.run(f"{JOIN}; podium down --data-dir node")
     address = machine.get("service/kubernetes", ".spec.clusterIP")
     machine.run("podium down")
     machine.permit_pasta()
@@ -191,3 +191,12 @@ def test_a_cluster_keeps_its_service_range_while_it_has_a_joined_node(machine):
     assert machine.get("service/kubernetes", ".spec.clusterIP") == address
     machine.run("podium delete node far; podium down")
     assert "share the machine's network" not in machine.run(UP)
+
+
+@pytest.mark.nightly
+def test_the_pods_of_a_joined_node_reach_the_api_and_their_services(machine):
+    machine.run(UP)
+    assert "degraded" not in machine.run(f"{JOIN} 2>&1")
+    machine.apply(build_service("web", 80, 80))
+    machine.start_pod("web", serve("web", 80), nodeName="far")
+    assert wait_in(machine, "web", f"{CURL} -k web https://kubernetes.default.svc/livez") == "webok"

@@ -107,7 +107,7 @@ async def serve_node(
 
     report_start_step(ready_fd, "starting the node")
     if not has_kept_pods(data_dir) and read_process_id(data_dir) in (None, os.getpid()):  # No other daemon runs.
-        await asyncio.to_thread(choose_process_network, config)
+        await asyncio.to_thread(choose_process_network, membership_file.apply_membership(config, membership))
     node = JoinedNode(data_dir, config, membership, leave_cluster)
     with explain_start_errors(node.system, data_dir, JoinError):
         await node.__aenter__()
