@@ -10,6 +10,7 @@ from orchestrator.apimachinery.conditions import (
     find_condition,
 )
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.bench.traces.engine_player import SCHEDULER_PATH
 from orchestrator.bench.traces.objects import NAMESPACE, build_node, build_pod_spec, choose_profile
 from orchestrator.bench.traces.records import Playback, PodRun, ReportProgress
 from orchestrator.bench.traces.timing import STALL_SECONDS, compute_arrival_time, compute_end_time
@@ -19,6 +20,9 @@ from orchestrator.embedding.cluster import Cluster
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.stage import Stage
 from orchestrator.scheduler.configuration import SchedulerConfiguration
+
+END_TURNS = 200
+"""The end of a container reaches the scheduler within this many turns of the event loop. They take no virtual time."""
 
 
 def play_on_cluster(
@@ -44,6 +48,8 @@ class ClusterPlayer:
         self._scheduler_name = choose_profile(scheduler).scheduler
         self._playback = playback
         self._origin = 0
+        self._tasks = asyncio.TaskGroup()
+        self._ending: asyncio.Task[None] | None = None
         self._unfinished = {f"pod-{number}": pod for number, pod in enumerate(pods)}
         self._start_times: dict[str, float] = {}
         self._last_arrival = pods[-1].arrival
@@ -52,8 +58,8 @@ class ClusterPlayer:
         async with self._cluster:
             await self._prepare_cluster()
             revision = (await self._cluster.client.list(PODS, NAMESPACE)).revision
-            async with asyncio.TaskGroup() as group:
-                group.create_task(self._create_pods(), name="arrivals")
+            async with self._tasks:
+                self._tasks.create_task(self._create_pods(), name="arrivals")
                 try:
                     await self._follow_pods(revision, report_progress)
                 except TimeoutError:
@@ -77,6 +83,17 @@ class ClusterPlayer:
     async def _run_container(self, stage: Stage) -> None:
         now = self._read_clock()
         await stage.sleep(compute_end_time(now, float(stage.env.get("SECONDS", 0))) - now)
+        if self._ending is None or self._ending.done():
+            self._ending = self._tasks.create_task(self._hold_scheduler(), name="ends")
+
+    async def _hold_scheduler(self) -> None:
+        """Let the scheduler learn of all pods that end now together, however many turns of the loop each takes."""
+        await asyncio.sleep(0)  # The scheduler's own timers come first.
+        scheduler = self._cluster.system.cells[SCHEDULER_PATH]
+        scheduler.hold_messages()
+        for _ in range(END_TURNS):
+            await asyncio.sleep(0)
+        scheduler.release_messages()
 
     async def _create_pods(self) -> None:
         await self._cluster.pause(-self._read_clock())
