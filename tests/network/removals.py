@@ -55,7 +55,7 @@ def read_state() -> list[str]:
 
 
 def hide_iptables(folder: Path) -> None:
-    for name in ("nft", "ip", "ls", "cat", "grep", "sed", "unshare", "mount", "sh"):
+    for name in ("nft", "ip", "ls", "cat", "grep", "sed", "unshare", "nsenter", "mount", "sh"):
         (folder / name).symlink_to(shutil.which(name))
     os.environ["PATH"] = str(folder)
 
