@@ -110,7 +110,7 @@ class RouterLife(InformerHarness):
         # Another port of the client, because a datagram to PORT would be a reply.
         reaches_client = partial(find_source, server, (client_ip, PORT + 1), second)
         injector.step = "start"
-        await contained.start_container(self.system)
+        await contained.start_container(self.system, network.dns_address)
         builder = NetworkBuilder(config, network, MachineLayout(NetworkLayout(True), PodLayout("docker")))
         await self.system.spawn(builder.create_proxy_factory(self.informers, self.recorder))
         await self.system.spawn(builder.create_enforcer_factory(self.informers, self.recorder))
