@@ -31,6 +31,8 @@ BENCHMARKS = {
     "idle": ("--minutes 1 --nodes 1 --runtime simulated", r"minute 1: .*\{1: \d", ""),
     "memory_bounds": ("lists-http2", r"\+\d+ MiB", ""),
     "placement": ("--scale 0.01 --workloads jobs", r"Jobs \| \d", ""),
+    "process_network": ("--connections 5", r"PostgreSQL: 0 of 5 failed", "nft pasta nginx redis-server node go cc"),
+    "restore_claim": ("--megabytes 1 --rounds 1", r"\d s  podium backup restore", "nft podman"),
     "reconcile": ("100x1000 --pods 10", r"pods", ""),
     "router": ("--seconds 1 --rounds 1", r"podium / nginx.*\d", "wrk nginx"),
     "rules": ("--services 10", r"services 10", ""),

@@ -113,7 +113,7 @@ async def test_the_size_limits_of_a_pod_apply_although_one_of_its_volumes_cannot
     [(RuntimeFailure("RemoveFailed", CAUSE), {"image-removal": f"a:1: {CAUSE}"}), (ImageInUse(CAUSE), {})],
 )
 async def test_an_image_that_stays_is_reported_unless_it_is_in_use(engine, tmp_path, monkeypatch, failure, causes):  # noqa: F811
-    async def refuse_removal(name):
+    async def refuse_removal(name, exact):
         raise failure
 
     images = make_collector(engine, tmp_path, ImagePolicy(max_age_seconds=100))

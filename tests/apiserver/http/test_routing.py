@@ -40,7 +40,7 @@ def test_a_path_selects_its_route(path, pattern):
 
 def test_only_the_web_page_and_the_cluster_document_are_public():
     public_patterns = {route.pattern for route in ROUTES if route.access is Access.PUBLIC}
-    assert public_patterns == {"/ui/session", "/ui/{path...}", "/podium/v1/cluster"}
+    assert public_patterns == {"/ui/session", "/ui/clock", "/ui/{path...}", "/podium/v1/cluster"}
 
 
 def test_every_proxy_subresource_has_a_route():

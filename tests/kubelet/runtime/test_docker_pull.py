@@ -46,7 +46,7 @@ async def test_a_pull_without_progress_fails():
     [
         ("registry.test:5000/web", [("registry.test:5000/web", "latest")]),
         ("registry.test:5000/web:1", [("registry.test:5000/web", "1")]),
-        ("web", [("web", "latest")]),
+        ("web", [("docker.io/library/web", "latest")]),  # Podman would take a short name for a build.
         (f"web@sha256:{'0' * 64}", []),
     ],
 )
