@@ -48,7 +48,7 @@ class ClusterPlayer:
         self._scheduler_name = choose_profile(scheduler).scheduler
         self._playback = playback
         self._origin = 0
-        self._tasks = asyncio.TaskGroup()
+        self._group = asyncio.TaskGroup()
         self._ending: asyncio.Task[None] | None = None
         self._unfinished = {f"pod-{number}": pod for number, pod in enumerate(pods)}
         self._start_times: dict[str, float] = {}
@@ -58,8 +58,8 @@ class ClusterPlayer:
         async with self._cluster:
             await self._prepare_cluster()
             revision = (await self._cluster.client.list(PODS, NAMESPACE)).revision
-            async with self._tasks:
-                self._tasks.create_task(self._create_pods(), name="arrivals")
+            async with self._group:
+                self._group.create_task(self._create_pods(), name="arrivals")
                 try:
                     await self._follow_pods(revision, report_progress)
                 except TimeoutError:
@@ -84,7 +84,7 @@ class ClusterPlayer:
         now = self._read_clock()
         await stage.sleep(compute_end_time(now, float(stage.env.get("SECONDS", 0))) - now)
         if self._ending is None or self._ending.done():
-            self._ending = self._tasks.create_task(self._hold_scheduler(), name="ends")
+            self._ending = self._group.create_task(self._hold_scheduler(), name="ends")
 
     async def _hold_scheduler(self) -> None:
         """Let the scheduler learn of all pods that end now together, however many turns of the loop each takes."""
