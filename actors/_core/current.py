@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 actor: ContextVar[Cell | None] = ContextVar("actors._core.current.actor", default=None)
 """The actor whose handler, hook or owned task is running. Tasks that it starts inherit the value."""
 cause: ContextVar[Trace | None] = ContextVar("actors._core.current.cause", default=None)
-"""The trace in owned tasks and outside of actors. Handlers share worker tasks, so their trace is in the cell."""
+"""The trace in owned tasks and outside of actors. The messages of a batch share a task, so theirs is in the cell."""
 
 
 def is_in_handler(cell: Cell) -> bool:

@@ -134,6 +134,7 @@ class FieldCodec:
         return self._stored.get(name, b""), self._checked.get(name, b"")
 
     def set_versions(self, name: str, stored: bytes, known: bytes) -> None:
+        """Record the stored form of a field, and the encoding of the value that this form decodes to."""
         self._stored[name], self._checked[name] = stored, known
 
     def prepare_value(self, name: str, value: Any, body: bytes, earlier: tuple[bytes, bytes] | None) -> bytes:

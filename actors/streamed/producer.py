@@ -20,7 +20,7 @@ TURN_SECONDS = 0.001
 """After this time, an iterator that never awaits lets the event loop send its items and run other actors."""
 CONGESTION_SECONDS = 0.01
 
-_warned_instances = WeakValueDictionary[int, Actor]()
+_warned_instances = WeakValueDictionary[int, Actor]()  # by id, the actors whose limit of open streams was logged
 
 
 async def receive_streamed(cell: Cell, message: Any) -> Any:
