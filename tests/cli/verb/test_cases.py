@@ -173,7 +173,9 @@ def test_a_flag_has_its_effect_or_is_refused(object_site, row):
 1 rollout status deploy/missing => does not exist
 1 rollout restart cm/a => has no rollout
 1 rollout pause sts/db => only Deployments can
-0 rollout restart sts/db && rollout restart sts/db && rollout history sts/db => ^4 => changed: statefulsets/default/db
+0 rollout restart sts/db && wait sts/db --for=jsonpath={.status.observedGeneration}=3 && rollout restart sts/db
+    && wait sts/db --for=jsonpath={.status.observedGeneration}=4 && rollout history sts/db
+    => ^4 => changed: statefulsets/default/db
 0 cordon node-2 => ^node/node-2 already cordoned$
 0 drain node-1 --force --dry-run=server => ^evicting pod default/p \(server dry run\)$
 0 drain node-1 node-3 --force --pod-selector app=p => node-3 cordoned\nevicting
