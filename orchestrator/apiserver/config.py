@@ -121,6 +121,8 @@ class ServerConfig:
     """Whether the store can commit several updates of one object together. An etcd cannot."""
     on_etcd: bool = False
     """Whether the store is an etcd, which others may read."""
+    encrypts_secrets: bool = False
+    """Whether the cluster has ``encryptionKeys``, so that its nodes must keep Secrets off their disks."""
     several: bool = False
     """Whether other API servers may serve the same store."""
     seats: int = 600

@@ -119,7 +119,12 @@ class ComponentFactory:
         self.network = ClusterNetwork(config)
         overrides = {"machine_addresses": list_exposed_addresses(config), **(node_overrides or {})}
         self.nodes = NodeFactory(
-            config, system.clock, system.random_for("nodes"), network=self.network, overrides=overrides
+            config,
+            system.clock,
+            system.random_for("nodes"),
+            network=self.network,
+            overrides=overrides,
+            founding_authority=self.founding_authority,
         )
         if self.nodes.runtime != "simulated":
             import_module("aiohttp")  # Otherwise the import would count towards the timeout of the first HTTP probe.
@@ -145,6 +150,7 @@ class ComponentFactory:
             read_identity=partial(read_identity, config.data_dir),
             joins_updates=not config.etcd_endpoints,
             on_etcd=bool(config.store),
+            encrypts_secrets=config.encryption_keys is not None,
             several=bool(config.member or config.etcd_endpoints),
             identity=ServerIdentity(socket.gethostname(), config.member) if config.listen else None,
             flags=config.apiserver,

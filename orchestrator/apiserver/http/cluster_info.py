@@ -36,4 +36,5 @@ def build_cluster_info(config: ServerConfig) -> dict[str, object]:
         kubernetes_version=config.git_version,
         on_etcd=config.on_etcd,
         requires_pulls="AlwaysPullImages" in config.admission,
+        encrypts_secrets=config.encrypts_secrets,
     ).to_document()

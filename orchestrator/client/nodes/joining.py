@@ -75,6 +75,8 @@ class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     """The oldest release with which the server works."""
     requires_pulls: bool = False
     """Whether the cluster has the admission plugin ``AlwaysPullImages``."""
+    encrypts_secrets: bool = False
+    """Whether the cluster has ``encryptionKeys``."""
 
     def explain_release_gap(self, url: str) -> str:
         """Why this release cannot work with the server at ``url``, and the remedy; "" if it can."""

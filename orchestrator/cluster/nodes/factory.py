@@ -50,10 +50,12 @@ class NodeFactory:
         *,
         network: ClusterNetwork,
         overrides: Mapping[str, Any],
+        founding_authority: str,
     ) -> None:
         """``overrides`` are fields of ``NodeConfig`` for all nodes."""
         self._config = config
         self._clock = clock
+        self._founding_authority = founding_authority
         features = read_features(config.apiserver)
         shared_config = NodeConfig(
             "",
@@ -65,6 +67,7 @@ class NodeFactory:
             declared_features=list_declared_features(features.gates),
             version=format_git_version(features.minor),
             requires_pulls="AlwaysPullImages" in (select_admission_plugins(config.apiserver) or ()),
+            encrypts_secrets=config.encryption_keys is not None,
         )
         self._shared_config = msgspec.structs.replace(shared_config, **overrides)
         """The settings that all nodes share."""
@@ -104,7 +107,7 @@ class NodeFactory:
         if self.runtime == "cri" and self._config.runtime == "auto":
             await self._fall_back_if_cri_unavailable()
         self._host = self._host or _import_host_factory(self.runtime)(self._config, self._clock)
-        self._host.config = self._config
+        self._host.config, self._host.founding_authority = self._config, self._founding_authority
         await self._host.prepare()
         self.note = "; ".join(filter(None, (self.note, self._host.note)))
         return PodLayout(self.runtime, self._host.has_pod_interfaces, self._host.pod_ranges)

@@ -30,6 +30,12 @@ from orchestrator.daemon.joining.membership_file import (
 from orchestrator.pki.inspection import is_issued_by
 
 CHECK_SECONDS = 5.0
+FOLLOWED_SETTINGS = {
+    "version": "kubernetes_version",
+    "requires_pulls": "requires_pulls",
+    "encrypts_secrets": "encrypts_secrets",
+}
+"""The fields of ``ClusterInfo`` that a node follows, by their names in ``NodeConfig``."""
 
 
 def accepts_credentials(report: ServerReport, certificate: bytes) -> bool:
@@ -112,7 +118,7 @@ async def update_membership_state(data_dir: Path, transport: HttpTransport) -> M
         return None
     known = replace(stored.cluster, id=cluster.id, incarnation=cluster.incarnation) if is_adopted else stored.cluster
     if not refusal:
-        known = replace(known, kubernetes_version=cluster.kubernetes_version, requires_pulls=cluster.requires_pulls)
+        known = replace(known, **{name: getattr(cluster, name) for name in FOLLOWED_SETTINGS.values()})
     if (updated := replace(stored, cluster=known, refusal=refusal)) != stored:
         write_membership(data_dir, updated)
     return updated
@@ -120,7 +126,7 @@ async def update_membership_state(data_dir: Path, transport: HttpTransport) -> M
 
 def get_node_overrides(cluster: ClusterInfo) -> dict[str, object]:
     """The fields of ``NodeConfig`` that follow the settings of the cluster's API server."""
-    return {"version": cluster.kubernetes_version, "requires_pulls": cluster.requires_pulls}
+    return {field: getattr(cluster, name) for field, name in FOLLOWED_SETTINGS.items()}
 
 
 async def _is_node_known(client: Client, name: str) -> bool:

@@ -77,6 +77,8 @@ class NodeConfig(msgspec.Struct, frozen=True):
     """Further addresses at which the host ports of the ``first`` node listen."""
     requires_pulls: bool = False
     """Whether the cluster has the admission plugin ``AlwaysPullImages``, so that only a registry may grant an image."""
+    encrypts_secrets: bool = False
+    """Whether the cluster has ``encryptionKeys``, so that a Secret is mounted in memory or not at all."""
 
 
 def node_capacity(config: NodeConfig, machine: MachineInfo) -> dict[str, str]:

@@ -93,6 +93,8 @@ class HostNodeFactory(ABC):
 
     def __init__(self, config: ClusterConfig, clock: Clock) -> None:
         self.config = config
+        self.founding_authority = ""
+        """Identifies the cluster at all of its daemons."""
         self.runtimes: list[tuple[Runtime, ContainerArchive]] = []
         self.note = ""
         """What the runtime cannot do on this machine."""
@@ -236,7 +238,7 @@ class HostNodeFactory(ABC):
             local=local,
             host_paths=mappings,
             node_files=node_files,
-            encrypts_secrets=self.config.encryption_keys is not None,
+            encrypts_secrets=config.encrypts_secrets,
             path_provider=HostPathProvider(
                 substitutes if self.substitutes_paths else None,
                 node.runtime if isinstance(node.runtime, PathCreator) else None,
