@@ -72,8 +72,8 @@ def mask_register(mask: IPv4Address, xor: IPv4Address) -> bytes:
     return pack_expression("bitwise", REGISTER, REGISTER, len(mask.packed), *operands)
 
 
-def load_constant(value: bytes) -> bytes:
-    return pack_expression("immediate", REGISTER, pack_attribute(1, value))
+def load_constant(value: bytes, register: int = REGISTER) -> bytes:
+    return pack_expression("immediate", register, pack_attribute(1, value))
 
 
 def pack_expression(name: str, *fields: int | bytes | None) -> bytes:

@@ -44,27 +44,27 @@ def build_output_chain(services: IPv4Network, gateway: IPv4Address) -> nft.Chain
     load_next_hop = nft.pack_expression("rt", REGISTER, RT_NEXTHOP4)
     is_reply = nft.pack_expression("ct", REGISTER, CT_DIRECTION) + compare_register(EQUALS, REPLY)
     rules = (
-        _match_meta(META_OIFNAME, DIFFERS, f"{INTERFACE}\0".encode()) + ACCEPT,
-        _match_meta(META_NFPROTO, EQUALS, bytes([socket.AF_INET6])) + ACCEPT,
+        match_meta(META_OIFNAME, DIFFERS, f"{INTERFACE}\0".encode()) + ACCEPT,
+        match_meta(META_NFPROTO, EQUALS, bytes([socket.AF_INET6])) + ACCEPT,
         load_next_hop + nft.compare_network(EQUALS, services) + ACCEPT,
         is_reply + load_next_hop + compare_register(EQUALS, gateway.packed) + ACCEPT,
-        _match_meta(META_MARK, EQUALS, ROUTER_MARK) + DROP,
+        match_meta(META_MARK, EQUALS, ROUTER_MARK) + DROP,
         nft.load_constant(ROUTER_MARK) + nft.pack_expression("meta", None, META_MARK, REGISTER),
     )
     return nft.Chain("to-router", "route", (nft.OUTPUT_HOOK, ROUTE_PRIORITY), rules)
 
 
 def build_input_chain(router_hardware: bytes) -> nft.Chain:
-    is_broadcast = _match_frame(TYPE_OFFSET, EQUALS, ETH_P_IP) + _match_meta(META_PKTTYPE, DIFFERS, PACKET_HOST)
+    is_broadcast = _match_frame(TYPE_OFFSET, EQUALS, ETH_P_IP) + match_meta(META_PKTTYPE, DIFFERS, PACKET_HOST)
     rules = (
-        _match_meta(META_IIFNAME, DIFFERS, f"{INTERFACE}\0".encode()) + ACCEPT,
+        match_meta(META_IIFNAME, DIFFERS, f"{INTERFACE}\0".encode()) + ACCEPT,
         _match_frame(TYPE_OFFSET, EQUALS, ETH_P_IPV6) + DROP,
         is_broadcast + _match_frame(SOURCE_OFFSET, DIFFERS, router_hardware) + DROP,
     )
     return nft.Chain("from-router", "filter", (nft.INPUT_HOOK, 0), rules)
 
 
-def _match_meta(key: int, operator: int, value: bytes) -> bytes:
+def match_meta(key: int, operator: int, value: bytes) -> bytes:
     return nft.pack_expression("meta", REGISTER, key) + compare_register(operator, value)
 
 

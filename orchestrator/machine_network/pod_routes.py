@@ -166,8 +166,12 @@ def _pack_ports(attribute: int, first: int, last: int) -> bytes:
 
 
 def build_nat_table(aliases: Iterable[tuple[IPv4Network, IPv4Network]]) -> bytes:
+    return nft.pack_table(nft.NFPROTO_IPV4, [build_alias_chain(aliases)])
+
+
+def build_alias_chain(aliases: Iterable[tuple[IPv4Network, IPv4Network]]) -> nft.Chain:
     rules = [_build_translation(*pair) for pair in aliases]
-    return nft.pack_table(nft.NFPROTO_IPV4, [nft.Chain("aliases", "nat", (nft.OUTPUT_HOOK, DNAT_PRIORITY), rules)])
+    return nft.Chain("aliases", "nat", (nft.OUTPUT_HOOK, DNAT_PRIORITY), rules)
 
 
 def _build_translation(alias: IPv4Network, real: IPv4Network) -> bytes:

@@ -3,6 +3,9 @@
 import json
 import os
 import shlex
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from itertools import permutations
 
 import pytest
 
@@ -14,7 +17,6 @@ pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="onl
 LAST_SHARED_RELEASE = "629cf431"
 CURL = "curl -sS -m 5"
 FOREVER = "exec sleep 3600"
-JOIN = "$(podium token create | grep -o 'podium join https.*') --data-dir node --node-name far --runtime process -d"
 COUNT_HELPERS = "pgrep -fc '[s]witch.program|^[p]as(ta|st)' || true"
 
 
@@ -27,6 +29,11 @@ while True:
         if client.recv(999):
             client.send(os.path.expandvars("HTTP/1.0 200 OK\\r\\n\\r\\n{text}").encode())"""
     return f"exec /usr/bin/python3 -c {shlex.quote(program)}"
+
+
+def join(name):
+    command = "$(podium token create | grep -o 'podium join https.*')"
+    return f"{command} --data-dir {name} --node-name {name} --runtime process --detach 2>&1"
 
 
 def run_in(machine, pod, script):
@@ -101,6 +108,31 @@ def test_a_pod_reaches_a_load_balancer_at_the_address_and_ports_that_the_machine
     assert len(numbers) == len(ports)
     for command in (f"{CURL} {address}:{number}" for number in numbers):
         assert {switched.wait(command), wait_in(switched, "client", command)} <= {"web1", "web2"}
+
+
+@pytest.mark.nightly
+def test_a_udp_server_that_has_sent_through_pasta_gets_only_its_own_replies(switched):
+    """Both replicas send from one port. The machine then sends from another port, before it replies."""
+    pod = """
+import os, socket
+sock = socket.socket(type=socket.SOCK_DGRAM)
+sock.bind(("0.0.0.0", 7946))
+sock.settimeout(120)
+sock.sendto(os.environb[b"POD_NAME"], ("host.docker.internal", 7001))
+print(sock.recv(99).decode())"""
+    machine = """
+import socket
+server, stranger = (socket.socket(type=socket.SOCK_DGRAM) for _ in range(2))
+server.bind(("127.0.0.1", 7001))
+for name, address in [server.recvfrom(99) for _ in range(2)]:
+    stranger.sendto(b"stranger", address)
+    server.sendto(b"for " + name, address)"""
+    switched.start_in_background(f"/usr/bin/python3 -c {shlex.quote(machine)}")
+    switched.wait("ss -Huln src 127.0.0.1:7001")
+    command = f"/usr/bin/python3 -c {shlex.quote(pod)}"
+    with ThreadPoolExecutor() as threads:
+        replies = threads.map(lambda name: run_in(switched, name, command), ("web1", "web2"))
+    assert list(replies) == ["for web1\n", "for web2\n"]
 
 
 @pytest.mark.nightly
@@ -183,7 +215,7 @@ def test_pods_of_an_earlier_release_go_on_and_get_their_own_network_at_the_next_
 def test_a_cluster_keeps_its_service_range_while_it_has_a_joined_node(machine):
     machine.deny_pasta()
     machine.run(UP)
-    machine.run(f"{JOIN}; podium down --data-dir node")
+    machine.run(f"{join('far')}; podium down --data-dir far")
     address = machine.get("service/kubernetes", ".spec.clusterIP")
     machine.run("podium down")
     machine.permit_pasta()
@@ -194,9 +226,33 @@ def test_a_cluster_keeps_its_service_range_while_it_has_a_joined_node(machine):
 
 
 @pytest.mark.nightly
-def test_the_pods_of_a_joined_node_reach_the_api_and_their_services(machine):
+def test_the_pods_of_three_daemons_on_one_machine_reach_each_other_also_with_a_new_switch(machine):
+    def check_connections():
+        for client, server in permutations(nodes, 2):
+            assert wait_in(machine, client, f"{CURL} {addresses[server]} {server}") == server * 2
+
+    nodes = {"home": "node-1", "near": "near", "far": "far"}
     machine.run(UP)
-    assert "degraded" not in machine.run(f"{JOIN} 2>&1")
-    machine.apply(build_service("web", 80, 80))
-    machine.start_pod("web", serve("web", 80), nodeName="far")
-    assert wait_in(machine, "web", f"{CURL} -k web https://kubernetes.default.svc/livez") == "webok"
+    assert "degraded" not in machine.run(f"{join('near')}; {join('far')}")
+    for name, node in nodes.items():
+        machine.apply(build_service(name, 80, 80))
+        machine.start_pod(name, serve(name, 80), nodeName=node)
+    addresses = {name: machine.get(f"pod/{name}", ".status.podIP") for name in nodes}
+    check_connections()
+    assert wait_in(machine, "far", f"{CURL} -k https://kubernetes.default.svc/livez") == "ok"
+    state = json.loads((machine.user.home / "near/switch/processes.json").read_text())
+    machine.run(f"kill -KILL {state['switch']['process']['pid']}")
+    check_connections()
+
+
+@pytest.mark.nightly
+def test_a_joined_node_keeps_secrets_off_its_disk_if_the_cluster_encrypts_them(machine):
+    """The machine looks like one with systemd, on which the user does not linger."""
+    subprocess.run([*machine.enter, "mkdir", "-p", "/run/systemd/seats"], check=True)
+    machine.run(f"echo 'encryptionKeys: store.keys' >podium.yaml; {UP.replace('up', 'up --config podium.yaml')}")
+    machine.run(f"rm podium.yaml; {join('far')}; podium create secret generic db --from-literal=password=correct-horse")
+    pod = build_pod("app", FOREVER, nodeName="far", volumes=[{"name": "db", "secret": {"secretName": "db"}}])
+    pod["spec"]["containers"][0]["volumeMounts"] = [{"name": "db", "mountPath": "/db"}]
+    machine.apply(pod)
+    machine.wait("podium get events | grep 'FailedMount.*loginctl enable-linger'")
+    assert not machine.run("grep -rls correct-horse far || true")

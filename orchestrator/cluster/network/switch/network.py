@@ -19,13 +19,20 @@ from orchestrator.cluster.network.switch.processes import (
     start_pasta,
     start_switch,
 )
+from orchestrator.cluster.network.switch.state import (
+    STATE_FILE,
+    Helper,
+    Pod,
+    Segment,
+    list_other_switches,
+    read_state,
+    write_state,
+)
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime.process.addresses import AddressAllocator
 from orchestrator.kubelet.runtime.process.bridge import format_resolv_conf
 from orchestrator.kubelet.runtime.runtime import SandboxConfig
-from orchestrator.private_files import replace_file
 
-STATE_FILE = "processes.json"
 CHECK_SECONDS = 2.0
 CONNECTIONS = BackgroundWork(
     "pod-switch",
@@ -35,37 +42,19 @@ CONNECTIONS = BackgroundWork(
 )
 
 
-class _Helper(msgspec.Struct):
-    """The switch, or the pasta of a pod."""
-
-    process: Process
-    is_set_up: bool = False
-
-
-class _Pod(msgspec.Struct):
-    shim: Process
-    pasta: _Helper | None = None
-    switch: Process | None = None
-    """The switch to which the pod is connected."""
-
-
-class _State(msgspec.Struct):
-    switch: _Helper | None = None
-    pods: dict[str, _Pod] = {}
-    """By address."""
-
-
 class Switchboard:
     """The switch in ``folder`` and the connections of its pods. Blocking. Methods raise ``OSError``."""
 
-    def __init__(self, folder: Path, services: IPv4Network) -> None:
+    def __init__(self, folder: Path, services: IPv4Network, segment: Segment) -> None:
         self._folder = folder
         self._services = services
-        self._state = _read_state(folder)
+        self._state = read_state(folder)
+        self.segment = self._state.segment = self._state.segment or segment
+        """It stays while pods run, also when a joined node becomes a member."""
 
     def connect(self, ip: str, pid: int) -> None:
         self.disconnect(ip)
-        pod = self._state.pods[ip] = _Pod(Process.from_pid(pid))
+        pod = self._state.pods[ip] = Pod(Process.from_pid(pid))
         self._complete(ip, pod)
 
     def disconnect(self, ip: str) -> None:
@@ -75,7 +64,7 @@ class Switchboard:
             self._save()
 
     def restore(self) -> None:
-        self._provide_switch()
+        switch = self._provide_switch()
         failures = []
         for ip, pod in list(self._state.pods.items()):
             try:
@@ -84,32 +73,41 @@ class Switchboard:
                 failures.append(error)
         if failures:
             raise failures[0]
+        if self._state.linked != switch:
+            self._link_switch(switch)
 
-    def _complete(self, ip: str, pod: _Pod) -> None:
+    def _link_switch(self, switch: Process) -> None:
+        """A switch is recorded before it looks for others. Of two that start together, at least one finds the other."""
+        for other, segment in list_other_switches(self.segment):
+            links.link_switches(switch.pid, self.segment.gateway, other.pid, segment.gateway)
+        self._state.linked = switch
+        self._save()
+
+    def _complete(self, ip: str, pod: Pod) -> None:
         switch = self._provide_switch()
         has_pasta = pod.pasta is not None and _keep_if_usable(pod.pasta)
         if has_pasta and pod.switch == switch:
             return
         with links.open_namespace(pod.shim.pid) as namespace:
             if pod.switch != switch:
-                links.connect_pod(namespace, ip, switch.pid, self._services)
+                links.connect_pod(namespace, ip, switch.pid, self._services, self.segment.gateway)
                 pod.switch = switch
                 self._save()
             if not has_pasta:
-                pod.pasta = _Helper(start_pasta(pod.shim.pid, ip))
+                pod.pasta = Helper(start_pasta(pod.shim.pid, ip))
                 self._set_up(pod.pasta, partial(links.route_to_pasta, namespace, ip))
 
     def _provide_switch(self) -> Process:
         if (switch := self._state.switch) is None or not _keep_if_usable(switch):
-            switch = self._state.switch = _Helper(start_switch(self._folder))
+            switch = self._state.switch = Helper(start_switch(self._folder))
             self._set_up(switch, partial(self._open_switch, switch.process.pid))
         return switch.process
 
     def _open_switch(self, pid: int) -> None:
-        links.create_bridge(pid, self._services)
+        links.create_bridge(pid, self._services, self.segment.gateway)
         (self._folder / NEW_SOCKET_FILE).replace(self._folder / SOCKET_FILE)
 
-    def _set_up(self, helper: _Helper, configure: Callable[[], None]) -> None:
+    def _set_up(self, helper: Helper, configure: Callable[[], None]) -> None:
         """The process is recorded first, so that the next daemon ends it if this one is killed meanwhile."""
         self._save()
         configure()
@@ -117,26 +115,19 @@ class Switchboard:
         self._save()
 
     def _save(self) -> None:
-        with replace_file(self._folder / STATE_FILE, sync=False) as file:
-            file.write(msgspec.json.encode(self._state))
+        write_state(self._folder, self._state)
 
 
-def _keep_if_usable(helper: _Helper) -> bool:
+def _keep_if_usable(helper: Helper) -> bool:
     if helper.is_set_up and helper.process.is_running():
         return True
     helper.process.end()
     return False
 
 
-def _read_state(folder: Path) -> _State:
-    with suppress(FileNotFoundError, msgspec.DecodeError):  # A power cut has ended the processes too.
-        return msgspec.json.decode((folder / STATE_FILE).read_bytes(), type=_State)
-    return _State()
-
-
 def end_switch(folder: Path) -> None:
     """End the switch in ``folder``, if there is one, and the pasta of each pod. Blocking."""
-    state = _read_state(folder)
+    state = read_state(folder)
     for helper in filter(None, (state.switch, *(pod.pasta for pod in state.pods.values()))):
         helper.process.end()
     (folder / STATE_FILE).unlink(missing_ok=True)
@@ -147,11 +138,11 @@ class SwitchedNetwork:
 
     shared = False
 
-    def __init__(self, folder: Path, services: IPv4Network, start: int = 0) -> None:
-        self.addresses = AddressAllocator(links.get_pod_range(services), start)
+    def __init__(self, folder: Path, services: IPv4Network, segment: Segment, start: int = 0) -> None:
         self._folder = folder
         self._services = services
-        self._switchboard = Switchboard(folder, services)
+        self._switchboard = Switchboard(folder, services, segment)
+        self.addresses = AddressAllocator(IPv4Network(self._switchboard.segment.range), start)
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="switch")
         self._tasks = BackgroundTasks()
 

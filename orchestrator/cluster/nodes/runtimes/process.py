@@ -12,8 +12,11 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
+from orchestrator.cluster.network.process_ranges import choose_loopback_range, choose_switched_range
 from orchestrator.cluster.network.switch.choice import find_switch_range
+from orchestrator.cluster.network.switch.links import get_pod_range
 from orchestrator.cluster.network.switch.network import SwitchedNetwork
+from orchestrator.cluster.network.switch.state import Segment
 from orchestrator.cluster.nodes.engines import describe_way_to_containers
 from orchestrator.cluster.nodes.node_settings import load_node_settings
 from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy, build_strictness_policy
@@ -74,10 +77,12 @@ class ProcessNodeFactory(HostNodeFactory):
         # The seed depends on the data directory, so that pods of different clusters rarely get the same address.
         seed = int.from_bytes(hashlib.sha256(str(config.data_dir).encode()).digest()[:4], "big")
         if (services := find_switch_range(config)) and config.data_dir is not None:
-            switched = SwitchedNetwork(config.data_dir / SWITCH_DIRECTORY, services, seed)
+            cluster = hashlib.sha256(self.founding_authority.encode()).hexdigest()
+            segment = Segment(cluster, str(choose_switched_range(config, get_pod_range(services))))
+            switched = SwitchedNetwork(config.data_dir / SWITCH_DIRECTORY, services, segment, seed)
             await switched.prepare()
             return switched
-        return LoopbackNetwork(seed, requested_range if is_loopback else None)
+        return LoopbackNetwork(seed, choose_loopback_range(config, self.founding_authority))
 
     def list_restore_steps(self) -> Iterator[RestoreStep]:
         from orchestrator.cluster.network.pod_rules import list_bridge_steps
