@@ -12,11 +12,10 @@ from collections.abc import Sequence
 
 TIMEOUT_SECONDS = 10.0
 PROGRAM = """
-import _socket, ctypes, errno, os, sys
+import _socket, errno, os, sys
 pid, family, kind, *protocols = map(int, sys.argv[1:])
 for namespace in [os.open(f"/proc/{pid}/ns/{name}", os.O_RDONLY) for name in ("user", "net")]:
-    if ctypes.CDLL(None, use_errno=True).setns(namespace, 0):
-        sys.exit(os.strerror(ctypes.get_errno()))
+    os.setns(namespace)
 sockets = {}
 for protocol in protocols:
     try:
