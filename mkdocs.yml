@@ -123,6 +123,7 @@ nav:
       - reference/networking.md
       - reference/cluster-dns.md
       - reference/pod-fields.md
+      - reference/process-pod-limits.md
       - reference/devices.md
       - reference/volumes.md
       - reference/restores.md
