@@ -1,10 +1,11 @@
 """Process pods of an ordinary user under a 100 Hz timer: ``python -m bench.process_network [--connections 1000]``.
 
-Prints the start of a pod with and without pasta, and the failed connections of six programs with pasta. Needs root,
-pasta, nginx, Redis, PostgreSQL, Node.js, Go and a C compiler.
+Prints the time and the CPU time of a pod's start with and without pasta, and the failed connections of six programs
+with pasta. Needs root, pasta, nginx, Redis, PostgreSQL, Node.js, Go and a C compiler.
 """
 
 import argparse
+import os
 import shlex
 import shutil
 import statistics
@@ -15,6 +16,7 @@ from typing import Any
 
 from tests.e2e.process_machine import UP, build_pod, build_service, start_process_machine
 
+MANY_PODS = 40
 PRELOAD = """
 #include <signal.h>
 #include <time.h>
@@ -87,6 +89,21 @@ def measure_starts(machine: Any) -> float:
     return statistics.median(seconds)
 
 
+def measure_cpu_time(machine: Any) -> float:
+    """The CPU seconds that the daemon and its helpers need for one of many pods that start together."""
+    before = read_cpu_time(machine)
+    machine.apply(*(build_pod(f"many{number}", "exec sleep 600") for number in range(MANY_PODS)))
+    machine.run("podium wait pods --all --for condition=Ready --timeout 3m")
+    return (read_cpu_time(machine) - before) / MANY_PODS
+
+
+def read_cpu_time(machine: Any) -> float:
+    """The seconds of the machine's running processes, and of the children for which they have waited."""
+    lines = machine.run("cat /proc/[0-9]*/stat 2>/dev/null || true").splitlines()
+    ticks = sum(int(field) for line in lines for field in line.rpartition(")")[2].split()[11:15])
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
 def build_programs(folder: Path) -> None:
     folder.mkdir()
     for name, text in {"timer.c": PRELOAD, "server.go": GO, "nginx.conf": NGINX, "client.py": CLIENT}.items():
@@ -130,7 +147,8 @@ def main() -> None:
             if has_pasta:
                 print(count_failures(machine, connections), end="", flush=True)
                 machine.run("podium delete pods --all")
-            print(f"start of a pod {'with' if has_pasta else 'without'} pasta: {measure_starts(machine):.2f} s")
+            costs = f"{measure_starts(machine):.2f} s, {measure_cpu_time(machine) * 1000:.0f} ms of CPU time"
+            print(f"start of a pod {'with' if has_pasta else 'without'} pasta: {costs}")
 
 
 if __name__ == "__main__":
