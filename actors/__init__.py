@@ -40,6 +40,7 @@ from actors.errors import (
     Escalated,
     MailboxFull,
     NameTaken,
+    OutboxFull,
     Refused,
     StartFailed,
     StashFull,
@@ -86,6 +87,7 @@ from actors.watchdog import Hold, Holds, HoldStatistics, Watchdog
 
 if TYPE_CHECKING:
     from actors.durable.large.mapping import LargeDict
+    from actors.durable.posts.returned import Returned
     from actors.jobs.job import Job, JobRules, JobState, JobStatus, list_jobs, submit
     from actors.jobs.ownership import shared_programs
     from actors.jobs.queue import Jobs
@@ -135,6 +137,7 @@ __all__ = [
     "Message",
     "NameTaken",
     "Node",
+    "OutboxFull",
     "PeerRefused",
     "Policy",
     "Pool",
@@ -147,6 +150,7 @@ __all__ = [
     "Refused",
     "Reminder",
     "Restart",
+    "Returned",
     "RoundRobin",
     "Router",
     "Run",
@@ -204,6 +208,7 @@ __all__ = [
 _LAZY_MODULES = {
     "Jobs": "jobs.queue",
     "LargeDict": "durable.large.mapping",
+    "Returned": "durable.posts.returned",
     "shared_programs": "jobs.ownership",
     **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "list_jobs", "submit"), "jobs.job"),
     **dict.fromkeys(("BlockingRef", "BlockingSystem"), "threaded.system"),

@@ -23,6 +23,8 @@ class Actor:
     """How long an actor with ``Durable`` fields keeps the reply to an ask with an ID, on the wall clock."""
     _relays_frames = False
     """Whether the actor stands in for one on another node, and forwards all messages there."""
+    _takes_parcels = False
+    """Whether the actor stores posted messages itself, and gets them in their ``Parcel``."""
 
     async def start(self) -> None:
         """Called once, before the first message is handled. It runs in the same task as ``stop``."""

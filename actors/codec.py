@@ -29,10 +29,12 @@ from actors.errors import Unpackable
 from actors.log import warn_once
 from actors.message import (
     ID_MARK,
+    POST_MARK,
     STREAM_MARK,
     Ask,
     Identified,
     Message,
+    Postal,
     Shared,
     Streamed,
     Turn,
@@ -80,7 +82,7 @@ class MarkedRoute(Route):
         self._decode_message: Any = route.decode
 
     def decode_marked(self, body: bytes) -> tuple[str, Any]:
-        """The ID, which is empty for a stream, and the message."""
+        """The ID, which is empty for the other marks, and the message."""
         if self.mark != ID_MARK:
             return "", self._decode_message(body)
         identified = _decode_identified(body)
@@ -268,7 +270,8 @@ class Codec:
                 decode = self.get_decoder(cls)
             except Exception as error:  # The type cannot be decoded here; the sender may define it differently.
                 decode = _build_failing_decoder(error)
-            route = self._routes_by_type[cls] = Route(name, decode, issubclass(cls, Ask))
+            route = Route(name, decode, issubclass(cls, Ask))
+            route = self._routes_by_type[cls] = MarkedRoute(POST_MARK, route) if issubclass(cls, Postal) else route
         if len(self.routes) >= MAX_ENVELOPES:
             self.routes.clear()
         self.routes[envelope] = route
@@ -299,13 +302,17 @@ class Codec:
         if routes is self.routes or route.decode is None:
             return route
         cls = find_type(route.type_name)
-        if cls is not None and not issubclass(cls, (*self._accepted[receiver], Turn)):
+        if cls is not None and not self.accepts(routes, receiver, cls):
             causes = (describe_redefinition(base, self._accepted[receiver]) for base in cls.__mro__)
             route = Route(route.type_name, partial(_raise_not_accepted, "".join(causes)), route.asks)
         if len(routes) >= MAX_ENVELOPES:
             routes.clear()
         routes[envelope] = route
         return route
+
+    def accepts(self, routes: Routes, receiver: type, cls: type) -> bool:
+        """Whether an actor of the class ``receiver``, which has the table ``routes``, takes messages of ``cls``."""
+        return routes is self.routes or issubclass(cls, (*self._accepted[receiver], Turn, Postal))
 
     def decode_sender(self, envelope: bytes) -> str | None:
         """The path of the sending actor; None if the message was sent outside of actors."""

@@ -23,7 +23,7 @@ from actors.errors import MailboxFull, StashFull
 from actors.exit import LINKED, NORMAL, Exit
 from actors.log import Log
 from actors.mailbox import Overflow, wait
-from actors.message import Progress, Tell
+from actors.message import AskOf, Progress, Tell, TellOf
 from actors.ref import Ref
 from actors.statistics import Statistics
 from actors.supervision import ChildSpec, DynamicSupervisor, Keyed, Supervisor
@@ -358,6 +358,15 @@ class Context(Intercepted):
         """Call the actor's ``apply(event)``, and store the event instead of all ``Durable`` fields."""
         self._require_saver().record(event)
 
+    def post[P](self, to: Ref[P], message: TellOf[P] | AskOf[P, Any], *, delay_seconds: float = 0.0) -> None:
+        """Send ``message`` once the actor's changes are stored. It takes effect exactly once, whatever fails meanwhile.
+
+        The message is stored together with the actor's ``Durable`` fields until ``to`` has stored its effect. ``to`` is
+        an actor with ``Durable`` fields, or a ``Jobs`` actor. A reply is discarded, and a refusal comes back as
+        ``Returned``. Raises ``Unpackable`` and ``OutboxFull``.
+        """
+        self._require_saver().post(to, message, delay_seconds)
+
     def remind(self, name: str, seconds: float, message: Tell, *, every: float | None = None) -> None:
         """Receive ``message`` after ``seconds``, and then every ``every`` seconds, even after a restart of the program.
 
@@ -382,7 +391,10 @@ class Context(Intercepted):
             self._cell.parent.ref.tell_nowait(Progress(self.path, value))
 
     def erase(self) -> None:
-        """Delete the actor's stored state, reminders and replies, and end it normally after the current handler."""
+        """Delete the actor's stored state, reminders and replies, and end it normally after the current handler.
+
+        The messages that it has posted to other actors are still delivered.
+        """
         self._require_saver().erase()
         self.stop()
 

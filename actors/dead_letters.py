@@ -11,12 +11,12 @@ from actors.codec import Codec, Frame, Header, frame_size
 from actors.encoding.report import Report
 from actors.exit import MISSING, SYSTEM_STOPS
 from actors.log import log
-from actors.message import Turn, find_type, type_name
+from actors.message import Parcel, Release, Turn, find_type, type_name
 
 LOG_BURST = 10
 """The most dead letters logged per time window. Further ones are counted, and the next window logs their number."""
 LOG_WINDOW_SECONDS = 10.0
-UNLOGGED_ASKS = (type_name(Turn), "actors.remoting.placement.", "actors.durable.parent.")
+UNLOGGED_ASKS = (*map(type_name, (Turn, Parcel, Release)), "actors.remoting.placement.", "actors.durable.parent.")
 """The prefixes of the wire names of asks that only the library sends. It cancels them, and handles their failure."""
 
 
@@ -25,7 +25,8 @@ class DeadLetter(Report, frozen=True):
 
     ``reason`` is "missing", "stopped", "dropped", "full" (the mailbox had no room), "undecodable", "unknown type",
     "expired", "late" or "idle" (the actor of a key was stopped before its timer with ``activity=False`` was due). A
-    message for another node can also have the reason "disconnected", and that of a reminder the reason "refused".
+    message for another node can also have the reason "disconnected", and that of a reminder the reason "refused". A
+    posted message can have the reasons "refused" and "failed".
     """
 
     header: Header

@@ -171,6 +171,21 @@ class StashFull(ActorError):
         return f"the stash of {self.path} is full ({self.capacity} messages)"
 
 
+class OutboxFull(ActorError):
+    """An actor has as many unsent messages as it may store; the message was not posted."""
+
+    explained = True
+
+    def __init__(self, path: str, count: int, size: int) -> None:
+        super().__init__(path, count, size)
+        self.path = path
+        self.count = count
+        self.size = size
+
+    def __str__(self) -> str:
+        return f"the unsent messages of {self.path} would exceed their limit of {self.count} or {self.size} bytes"
+
+
 class SystemClosed(ActorError):
     """The system is not running: no actor can be spawned."""
 

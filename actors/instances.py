@@ -16,7 +16,7 @@ from actors.actor import Actor
 from actors.context import Context
 from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
-from actors.message import STREAM_MARK
+from actors.message import POST_MARK, STREAM_MARK
 from actors.processes.placement import Placed
 from actors.supervision import DynamicSupervisor, Keyed, Supervisor
 
@@ -131,6 +131,10 @@ def build_marked_handler(cell: Cell, mark: str, ask_id: str) -> Handler:
         from actors.streamed.producer import receive_streamed
 
         return partial(receive_streamed, cell)
+    if mark == POST_MARK:
+        from actors.durable.posts.inbox import receive_posted
+
+        return partial(receive_posted, cell)
     from actors.durable.once import receive_once
 
     return partial(receive_once, cell, ask_id)

@@ -1,6 +1,7 @@
 """Message types, and the registry that finds them by name when a frame is decoded."""
 
 import weakref
+from enum import Enum
 from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar, dataclass_transform
 
 import msgspec
@@ -14,6 +15,8 @@ M = TypeVar("M", covariant=True)
 
 ID_MARK, STREAM_MARK = "//id/", "//stream/"
 """Precede the type name in the envelope of an ask with an ID, and of one that opens a stream. See ``_core.marked``."""
+POST_MARK = "//post/"
+"""The mark of the routes of ``Postal`` messages. It is not in their envelopes."""
 
 _types: dict[str, type[Message]] = {}
 _tables: weakref.WeakSet[TypeTable] = weakref.WeakSet()
@@ -128,6 +131,46 @@ class Identified(Message, array_like=True, wire_name="actors.message.Identified"
 
     def __init_subclass__(cls, **options: Any) -> None:
         """Leave the subclass out of the registry."""
+
+
+class Outcome(Enum):
+    """Why a posted message was not simply handled."""
+
+    TICKET = "the receiver does not know the channel"
+    BUSY = "the receiver has not finished an earlier message"
+    UNREADABLE = "unreadable"
+    REFUSED = "refused"
+    CRASHED = "crashed"
+    INTERRUPTED = "interrupted"
+
+
+class Receipt(msgspec.Struct, array_like=True):
+    outcome: Outcome
+    text: str = ""
+    """The cause. With a ticket, the system to which the receiver belongs, if any."""
+    data: bytes = b""
+    """The ticket or the refusal."""
+
+
+class Postal(Ask[Receipt | None], array_like=True, wire_name="actors.message.Postal"):
+    """An ask with which the library carries out ``Context.post``. Actors do not see it; see ``durable.posts``."""
+
+    channel: str
+    number: int
+
+
+class Parcel(Postal, wire_name="actors.message.Parcel"):
+    """An attempt to deliver a posted message. ``first`` is the lowest number that the sender has not settled."""
+
+    first: int
+    type: str
+    body: bytes
+    ticket: bytes
+    is_forced: bool
+
+
+class Release(Postal, wire_name="actors.message.Release"):
+    """The sender has stored that it has settled all messages up to ``number``."""
 
 
 class Progress(Tell, wire_name="actors.message.Progress"):

@@ -51,8 +51,9 @@ async def run_worker_node(settings: WorkerSettings, monitor: JobMonitor) -> int:
             from actors.processes.parent_store import ParentStore  # needed only with a store
 
             system._attach_store(ParentStore(system.ref(settings.store, settings.parent)))
-            assert system.journal is not None
-            system.journal.parent_change_bytes = settings.max_change_bytes or math.inf
+            assert system._storage is not None
+            system._storage.home = settings.parent
+            system._storage.journal.parent_change_bytes = settings.max_change_bytes or math.inf
         if settings.setup is None:
             leading_args.set_result(())
         else:

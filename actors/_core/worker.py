@@ -263,7 +263,7 @@ class Workers:
         await self._handle_marked_ask(cell, frame, route)
 
     async def _handle_marked_ask(self, cell: Cell, frame: Frame, route: MarkedRoute) -> None:
-        """Handle an ask that has an ID or opens a stream."""
+        """Handle an ask that has an ID, opens a stream, or carries a posted message."""
         try:
             ask_id, message = route.decode_marked(frame[2])
         except Exception as error:

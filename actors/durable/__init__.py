@@ -9,6 +9,7 @@ Modules in reading order:
   ``lookalikes`` (refuses declarations that store nothing), ``erasure`` (deletes descendants and ``subscriptions``).
 - Asks with IDs: ``once`` (runs the handler or repeats its reply), ``replies`` (their stored form),
   ``fingerprint`` (recognizes a repeat), ``canonical`` (one encoding for equal values), ``digest`` (the hash of 0.7.0).
+- Messages that are stored with the state: ``posts/``.
 - A changed class: ``migrations/``. Fields with many entries: ``large/``.
 - Stored work: ``schedule`` (due times on the wall clock), ``reminders``,
   ``stranded`` (refuses names under which the work would not be found again).

@@ -4,7 +4,9 @@ from typing import Any
 
 from actors.codec import Codec
 from actors.encoding.difference import Comparison, Difference, are_equal, find_type_change
+from actors.encoding.supplement import split_record
 from actors.encoding.typed import TypedCodec
+from actors.errors import Unpackable
 
 
 def check_read_back(codec: Codec, typed: TypedCodec, value: Any, plain: bytes, supplement: bytes) -> None:
@@ -18,6 +20,16 @@ def check_read_back(codec: Codec, typed: TypedCodec, value: Any, plain: bytes, s
         change = Comparison(codec.encode_raw, for_message=False).find_difference(value, decoded)
     if change := change or find_type_change([value], [decoded], thaws_sets=typed.declared.has_abstract_sets):
         raise _describe(change)
+
+
+def encode_stored_message(codec: Codec, message: Any) -> bytes:
+    """The body of a message that is going to be stored. Raises ``Unpackable``."""
+    body = codec.encode(message)
+    try:
+        check_read_back(codec, codec.get_typed_codec(type(message)), message, *split_record(body))
+    except ValueError as error:
+        raise Unpackable(type(message).__qualname__, "", str(error)) from error
+    return body
 
 
 def check_types(typed: TypedCodec, value: Any, plain: bytes, supplement: bytes) -> None:

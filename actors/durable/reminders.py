@@ -13,11 +13,11 @@ import msgspec
 from actors._core.cell import Cell, State
 from actors.call import TickCall, encode_call
 from actors.clock_jumps import MAX_SKEW_SECONDS
-from actors.durable.read_back import check_read_back
+from actors.durable.read_back import encode_stored_message
 from actors.durable.schedule import Schedule, ScheduleTimer
 from actors.durable.wakeups import Wakeup
 from actors.encoding.supplement import split_record
-from actors.errors import Refused, Unpackable
+from actors.errors import Refused
 from actors.log import log
 from actors.message import Tell, find_type, type_name
 from actors.supervision import Backoff
@@ -27,6 +27,11 @@ RETRY_BACKOFF = Backoff(1.0, 300.0)
 """The delay before a reminder whose handler failed is delivered again."""
 RECORD_BYTES = 64
 """An upper estimate of the size of a stored reminder without its name, type and message."""
+
+POST_PREFIX = "//post/"
+"""Begins the names of the records that ``posts`` keeps among the reminders. They are never delivered."""
+WAKING_TYPE = "//post"
+"""The type of those records whose due time starts the actor's key."""
 
 
 class ReminderRecord(msgspec.Struct, frozen=True, array_like=True):
@@ -109,20 +114,16 @@ class Reminders:
             raise TypeError(f"expected a string and a Tell for a reminder, found {name!r} and {type(message).__name__}")
         if not math.isfinite(seconds) or (every is not None and not 0 < every < math.inf):
             raise ValueError(f"expected a finite delay and a period above 0 seconds, found {seconds} and {every}")
-        system, cls = self._cell.system, type(message)
-        body = system.codec.encode(message)
-        plain, supplement = split_record(body)
-        try:
-            check_read_back(system.codec, system.codec.get_typed_codec(cls), message, plain, supplement)
-        except ValueError as error:
-            raise Unpackable(cls.__qualname__, "", str(error)) from error
-        now = system.clock.time()
-        record = ReminderRecord(type_name(cls), body, now + seconds, every, now)
+        if name.startswith(POST_PREFIX):
+            raise ValueError(f"expected the name of a reminder that does not begin with {POST_PREFIX}, found {name!r}")
+        system = self._cell.system
+        body, now = encode_stored_message(system.codec, message), system.clock.time()
+        record = ReminderRecord(type_name(type(message)), body, now + seconds, every, now)
         previous = self.records.get(name)
         is_repeated = (
             previous is not None
             and (previous.type, previous.every) == (record.type, every)
-            and previous.body in (body, plain)  # Earlier releases stored no supplement.
+            and previous.body in (body, split_record(body)[0])  # Earlier releases stored no supplement.
         )
         if is_repeated and self._cell.state is State.STARTING:
             return  # Otherwise an actor that is started for a reminder would postpone that reminder every time.
@@ -132,7 +133,7 @@ class Reminders:
 
     def cancel(self, name: str) -> bool:
         """Delete a reminder. Returns whether it existed."""
-        existed = name in self.records
+        existed = name in self.records and not name.startswith(POST_PREFIX)
         if existed:
             self._replace(name, None)
         return existed
@@ -142,7 +143,7 @@ class Reminders:
         return {
             name: Reminder(record.next_time, record.every, record.failures)
             for name, record in self.records.items()
-            if name != STATE_TIMEOUT
+            if name != STATE_TIMEOUT and not name.startswith(POST_PREFIX)
         }
 
     def find_wakeup(self) -> Wakeup | None:
@@ -153,12 +154,31 @@ class Reminders:
         record = self.records[first[1]]
         return Wakeup(first[0], 0.0 if record.every is None else record.set_time)
 
-    def _replace(self, name: str, record: ReminderRecord | None) -> None:
+    def has_room(self) -> bool:
+        return self.size < self._max_bytes
+
+    def keep(self, name: str, record: ReminderRecord | None) -> None:
+        """Store or delete a record of ``posts``."""
+        previous = self._put(name, record)
+        if record is None:
+            if previous is not None and previous.type == WAKING_TYPE:
+                self._all.set(name, None)
+        elif record.type == WAKING_TYPE and (previous is None or previous.due != record.due):
+            self._all.set(name, record.due)
+
+    def _put(self, name: str, record: ReminderRecord | None) -> ReminderRecord | None:
         previous = self.records.pop(name, None)
         self.unsaved.setdefault(name, previous)
         self.size += _estimate_size(name, record) - _estimate_size(name, previous)
         if record is not None:
             self.records[name] = record
+        return previous
+
+    def _replace(self, name: str, record: ReminderRecord | None) -> None:
+        if name.startswith(POST_PREFIX):
+            self.keep(name, record)
+            return
+        self._put(name, record)
         for schedule in (self._all, self._undelivered):
             schedule.set(name, None if record is None else record.next_time)
         delivery = self._forget_delivery(name)

@@ -15,12 +15,12 @@ from actors._core.cell import Cell, State
 from actors._core.interceptors import Handler, Saver
 from actors._core.owned import ELSEWHERE, Later
 from actors.call import TickCall, read_call
-from actors.codec import Frame
+from actors.codec import Frame, UrgentFrame
 from actors.durable.fields import DurableFields
 from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.key import state_key
-from actors.durable.reminders import Delivery, Reminders
-from actors.durable.snapshot import TOMBSTONE
+from actors.durable.reminders import POST_PREFIX, Delivery, Reminders
+from actors.durable.snapshot import LEFTOVERS_PREFIX, TOMBSTONE
 from actors.durable.state import REPLY_EVENT_PREFIXES, ActorState
 from actors.durable.storage import Storage
 from actors.durable.store import Change, Stored
@@ -28,10 +28,14 @@ from actors.durable.wakeups import PREFIX, Wakeup, WakeupMark, parse_mark_key
 from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed, Unpackable, find_refusal
 from actors.exit import CRASHED, MOVED, NORMAL, Exit, describe_error
 from actors.log import log
+from actors.message import Release, type_name
+from actors.supervision import Keyed
 
 if TYPE_CHECKING:
     from actors.actor import Actor
     from actors.durable.erasure import Erasure
+    from actors.durable.posts.inbox import Inbox
+    from actors.durable.posts.outbox import Outbox
     from actors.durable.replies import Replies
 
 MAX_PENDING_EVENTS = 1024
@@ -40,6 +44,9 @@ LISTING_SECONDS = 1.0
 """How long an erasure waits for the list of what else it deletes, in order to do so in the same commit."""
 TOMBSTONE_SECONDS = 20.0
 """After this time, a key whose erasure was interrupted is started to complete it."""
+RELEASE = type_name(Release)
+FINISH_SHARE = 0.1
+"""The part of ``stop_seconds`` for which an actor that has ended itself still delivers its posted messages."""
 
 
 class StateSaver(Saver):
@@ -56,7 +63,10 @@ class StateSaver(Saver):
         self._state = _choose_state_class(fields)(cell, self._key, actor, fields, self._create_reminders)
         self._mark: WakeupMark | None = None  # created on first use
         self._replies: Replies | None = None  # only if there are asks with IDs
-        self._handling = False  # whether ``start`` or a handler runs, whose changes may be incomplete
+        self._outbox: Outbox | None = None  # only if the actor has posted messages
+        self._inbox: Inbox | None = None  # only if messages were posted to it
+        self._handling = False  # whether a hook or a handler runs, whose changes may be incomplete
+        self._has_started = False
         self._is_ending = False  # ``stop`` has begun
         self._entry: JournalEntry | None = None  # the last changes that were not stored immediately
         self._erase_pending = False  # ``erase`` was called, and the next save deletes the state
@@ -64,7 +74,7 @@ class StateSaver(Saver):
         self._has_tombstone = False  # in place of the state
         self._erasure: Erasure | None = None  # created on first use
         self._is_erasing = False
-        """Whether the instance only completes an interrupted erasure, and gets neither ``start`` nor ``stop``."""
+        """Whether the instance only deals with what an erased actor has left, and none of its own methods is called."""
         self.deferred_frames = {}
         self._saving_disabled = True  # not loaded yet, has ended, or the fields may be half changed
 
@@ -73,29 +83,41 @@ class StateSaver(Saver):
         if not self._is_erasing:
             await inner()
             self._finish_start()
+        self._has_started = True
+        if self._outbox is not None:
+            self._outbox.begin()
 
     async def stop(self, inner: Callable[[Exit], Awaitable[None]], exit_: Exit) -> None:
         """Save what the actor's ``stop`` changes, unless the instance ended abnormally."""
-        if self._is_erasing:
-            return
         self._is_ending, is_orderly = True, not exit_.abnormal and exit_.reason != MOVED
+        self._handling = True
         if self._erase_pending and is_orderly and not self._saving_disabled:
             self._write_erasure()  # A task has requested it, and a failure of ``stop`` must not lose it.
         try:
-            await inner(exit_)
+            if not self._is_erasing:
+                await inner(exit_)
             if is_orderly and not self._saving_disabled:
                 self.save()
-            self._saving_disabled = True
+                if self._outbox and exit_.reason == NORMAL:
+                    self._handling = False
+                    await self._outbox.finish(self._cell.spec.stop_seconds * FINISH_SHARE)
         finally:
-            await self._finish_erasure()
+            self._saving_disabled = True
+            if self._outbox is not None:
+                self._outbox.close()
+            if not self._is_erasing:
+                await self._finish_erasure()
 
     async def _load(self) -> None:
         """Set the fields and save them after each message from now on. Raises ``StateUnreadable``, ``StoreFailed``."""
         self._journal.erasing.pop(self._key, None)
         stored = await self._journal.load(self._key)
-        if stored.state == TOMBSTONE:
-            await self._complete_interrupted_erasure()
+        leftovers = stored.state if stored.state and stored.state.startswith(LEFTOVERS_PREFIX) else b""
+        if leftovers or stored.state == TOMBSTONE:
+            await self._complete_interrupted_erasure(leftovers)
             stored = Stored()
+        if stored.state is None and not stored.events and self._has_only_release():
+            self._is_erasing = True
         self._state.set_defaults()
         self._handling = True
         try:
@@ -108,12 +130,18 @@ class StateSaver(Saver):
                 raise
             cause = str(error) if isinstance(error, ValueError | TypeError) else describe_error(error)
             raise StateUnreadable(self._cell.path, cause) from error
-        if self._state.reminders is not None or self._key in self._journal.due_marks:
+        self._erased = self._is_erasing
+        if leftovers:
+            self._restore_leftovers(leftovers)
+        elif self._state.reminders is not None or self._key in self._journal.due_marks:
             self._write_reminders()  # The mark is rewritten, or deleted if stale.
-        if self._is_erasing:
-            self._cell.signal(lambda cell: cell.end(Exit(NORMAL)))
-            return
+        if self._state.reminders and any(name.startswith(POST_PREFIX) for name in self._state.reminders.records):
+            self._require_outbox()
         self._saving_disabled = False
+        if self._is_erasing:
+            self._handling = False
+            if not len(self._cell.box):
+                self._cell.signal(lambda _: self._end_if_nothing_is_left())
 
     def _finish_start(self) -> None:
         """Check the fields after ``start``, and save the reminders that it has set. Raises ``Unpackable``."""
@@ -131,6 +159,30 @@ class StateSaver(Saver):
             self._replies = Replies(self._key, limit, self._state.measure_events())
         return self._replies
 
+    def post(self, to: Any, message: Any, delay_seconds: float) -> None:
+        """Store ``message`` with the next save, and deliver it afterwards."""
+        outbox = self._require_outbox()
+        outbox.post(to, message, delay_seconds)
+        if not self._handling:
+            outbox.save_soon()
+
+    def _require_outbox(self) -> Outbox:
+        if self._outbox is None:
+            from actors.durable.posts.outbox import Outbox  # needed only here
+
+            self._outbox = Outbox(self._cell, self.reminders, self._save_between_messages)
+            self._outbox.is_erased = self._erased
+            if self._has_started:
+                self._outbox.begin()
+        return self._outbox
+
+    def require_inbox(self) -> Inbox:
+        if self._inbox is None:
+            from actors.durable.posts.inbox import Inbox  # needed only here
+
+            self._inbox = Inbox(self._cell, self, self._key)
+        return self._inbox
+
     def has_unsaved_changes(self) -> bool:
         """Whether the next save changes the fields, events or reminders."""
         return self._erase_pending or self._state.has_unsaved_changes()
@@ -146,10 +198,10 @@ class StateSaver(Saver):
 
     def _create_reminders(self) -> Reminders:
         # Half of a change is left for the fields, which are in the same snapshot.
-        return Reminders(self._cell, self._journal.max_change_bytes / 2, self._save_reminders_between_messages)
+        return Reminders(self._cell, self._journal.max_change_bytes / 2, self._save_between_messages)
 
-    def _save_reminders_between_messages(self) -> None:
-        if not self._handling:
+    def _save_between_messages(self) -> None:
+        if not self._handling and (self._cell.exit is None or self._cell.exit.reason == NORMAL):
             self._save_or_crash()
 
     def _save_or_crash(self) -> None:
@@ -164,12 +216,20 @@ class StateSaver(Saver):
         """Write what has changed. Returns the changes that are not stored yet, if any."""
         if self._saving_disabled:
             raise RuntimeError(f"{self._cell.path} has ended, so that nothing is saved any more")
+        if self._inbox is not None:
+            self._inbox.prepare_save()
         if self._erase_pending:
             self._write_erasure()
-        change = None if self._erased else self._state.collect_change()
+        if self._outbox is not None:
+            self._outbox.prepare_save()
+        change = self._collect_leftovers() if self._erased else self._state.collect_change()
         if self._replies is not None and not self._erased and (change is not None or self._replies.unsaved):
             change = self._add_replies(self._replies, change)
-        return self._journal.find_pending_entry(self._key) if change is None else self._write_change(change)
+        entry = self._journal.find_pending_entry(self._key) if change is None else self._write_change(change)
+        if self._outbox is not None:
+            self._outbox.follow_save(entry)
+            self._end_if_nothing_is_left()
+        return entry
 
     def _add_replies(self, replies: Replies, change: Change | None) -> Change:
         replies.remove_expired(self._cell.system.clock.time(), getattr(self._cell.actor, "keep_replies_seconds", None))
@@ -202,7 +262,9 @@ class StateSaver(Saver):
             self._mark = WakeupMark(self._cell, self._journal, self._key)
         if self._has_tombstone:
             return self._mark.move(Wakeup(self._cell.system.clock.time() + TOMBSTONE_SECONDS))
-        return self._mark.move(None if reminders is None or self._erased else reminders.find_wakeup())
+        if self._erased:
+            return self._mark.move(None if self._outbox is None else self._outbox.find_wakeup())
+        return self._mark.move(None if reminders is None else reminders.find_wakeup())
 
     async def commit(self) -> None:
         """Save, and wait until everything is stored. Raises ``StoreFailed``."""
@@ -239,10 +301,53 @@ class StateSaver(Saver):
         remains = erasure.remains
         self._has_tombstone = erasure.is_key and (self._had_children or remains is None or bool(remains.descendants))
         deletions = [Change(key, b"") for key in remains.subscriptions] if remains else []
-        self._write_change(Change(self._key, TOMBSTONE if self._has_tombstone else b""), deletions)
+        if self._outbox is not None:
+            self._outbox.erase()
+        self._write_change(self._build_erased_change(), deletions)
         erasure.remains = remains and remains._replace(subscriptions=[])
         if self._has_tombstone:
             self._journal.erasing[self._key] = self._cell
+
+    def _build_erased_change(self) -> Change:
+        leftovers = b"" if self._outbox is None else self._outbox.encode_leftovers()
+        return Change(self._key, leftovers or (TOMBSTONE if self._has_tombstone else b""))
+
+    def _collect_leftovers(self) -> Change | None:
+        return self._build_erased_change() if self._outbox is not None and self.reminders.unsaved else None
+
+    def _restore_leftovers(self, leftovers: bytes) -> None:
+        """Go on with the posted messages of an erased actor. A new actor of the same name inherits them."""
+        from actors.durable.posts.records import decode_leftovers  # needed only here
+
+        self.reminders.restore(decode_leftovers(leftovers))
+        self._require_outbox()
+        self._write_change(self._build_erased_change() if self._is_erasing else self._state.collect_snapshot())
+
+    def _has_only_release(self) -> bool:
+        """Whether a key was started for the release of a channel, which must not bring an erased actor back."""
+        cell = self._cell
+        if cell.box.urgent or not cell.box.normal or not self._is_local_key():
+            return False
+        return cell.system.codec.resolve_route(cell.box.normal[0][0]).type_name == RELEASE
+
+    def _is_local_key(self) -> bool:
+        """The messages of a key in a worker process wait in the parent."""
+        return self._cell.parent is not None and isinstance(self._cell.parent.spec.factory, Keyed)
+
+    def _end_if_nothing_is_left(self) -> None:
+        if self._is_erasing and not self._outbox and not self._is_ending:
+            self._cell.end(Exit(NORMAL))
+
+    async def _receive_while_erasing(self, message: Any) -> Any:
+        """Any message but a release is for the next actor of the key."""
+        frame = self._cell.frame
+        if isinstance(message, Release):
+            self._end_if_nothing_is_left()
+            return None
+        if frame is not None:
+            self._cell.box.put_back([frame], urgent=isinstance(frame, UrgentFrame))
+        self._cell.end(Exit(NORMAL))
+        return ELSEWHERE
 
     async def _finish_erasure(self) -> None:
         """After ``stop``, delete what was not deleted together with the state."""
@@ -259,33 +364,37 @@ class StateSaver(Saver):
         if not self._has_tombstone:  # Otherwise the key is started for another attempt.
             log.warning("the store does not answer, so an erased actor may stay subscribed", actor=self._key)
 
-    async def _complete_interrupted_erasure(self) -> None:
+    async def _complete_interrupted_erasure(self, leftovers: bytes) -> None:
         erasure, self._erasure = self._require_erasure(), None
         await erasure.list_remains()
         marks = [key for key in await self._journal.list_below(PREFIX) if parse_mark_key(key) == self._key]
         self._journal.due_marks[self._key] = marks
         await erasure.delete_remains()
-        self._write_change(Change(self._key, b""))
-        cell = self._cell  # The messages of a key in a worker process wait in the parent.
-        self._is_erasing = not len(cell.box) and cell.path not in self._storage.placed_keys
+        if not leftovers:
+            self._write_change(Change(self._key, b""))
+        self._is_erasing = self._is_local_key() and not len(self._cell.box)
 
     async def _delete_remains(self, erasure: Erasure) -> None:
         await erasure.delete_remains()
         if self._has_tombstone:
             self._has_tombstone = False
             self._journal.erasing.pop(self._key, None)
-            self._write_change(Change(self._key, b""))
+            self._write_change(self._build_erased_change())
 
     def _crash_on_store_failure(self, failure: StoreFailed | None) -> None:
         """End the instance if its changes were lost: the next one begins with what is stored."""
-        if failure is not None and self._cell.actor is self._actor:
-            self._saving_disabled = True
+        if failure is None:
+            return
+        self._saving_disabled = True
+        if self._cell.actor is self._actor:
             self._cell.end(Exit(CRASHED, f"its state was not saved: {failure}"), failure)
 
     # Messages
 
     async def receive(self, inner: Handler, message: Any) -> Any:
         """The reply leaves when the state is stored."""
+        if self._is_erasing:
+            return await self._receive_while_erasing(message)
         frame = self._cell.frame
         delivery = self._find_delivery(frame)
         self._handling = True

@@ -25,6 +25,8 @@ REMINDERS = "//reminders"
 """In a snapshot, the map of all reminders. As an event, the map of changed reminders, with nil for a deleted one."""
 TOMBSTONE = msgspec.msgpack.encode({f"{KEY}//erased": True})
 """The state of an erased key whose descendants are not deleted yet. Earlier releases read it as having no fields."""
+LEFTOVERS_PREFIX = b"\x92" + msgspec.msgpack.encode("//erased")
+"""Begins the state that replaces a tombstone, or no state, while an erased actor has posted messages to deliver."""
 
 
 class Event(msgspec.Struct, array_like=True):

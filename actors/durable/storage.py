@@ -23,6 +23,8 @@ class Storage(Extension):
         self._system = system
         self.journal = Journal(store, system.loops)
         self.has_stable_name = has_stable_name
+        self.home = system.name
+        """The system that has opened the store. In a worker process, that is the parent."""
         self.state_keys: dict[str, str] = {}
         """In a worker process, for each placed actor by its path: the key of its state in the parent's store."""
         self.placed_keys: set[str] = set()
@@ -32,6 +34,11 @@ class Storage(Extension):
         self.lease_seconds = math.inf
         self.answer_call: Callable[[str, str], object] | None = None
         """With a shared store, this is called with the node and the ``Keyed`` of each call; see ``wakeups``."""
+
+    @property
+    def may_be_shared(self) -> bool:
+        """Whether another system may take over an actor. A worker process does not know."""
+        return self._system.placement is not None or self.home != self._system.name
 
     async def start(self) -> None:
         await self.journal.open()

@@ -21,7 +21,7 @@ from actors.jobs.backlog import Backlog, Begin, Due
 from actors.jobs.job import Cancel, Discard, Inspect, JobRecord, JobRules, JobState, ListJobs, Result, Retry, Submit
 from actors.jobs.pool import Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
 from actors.jobs.table import Forget, JobTable
-from actors.message import Ask, Progress, Streamed, find_type
+from actors.message import Ask, Outcome, Parcel, Progress, Receipt, Streamed, find_type
 from actors.processes.timing import NOT_ADMITTED
 from actors.ref import Down
 from actors.supervision import ChildSpec, omit_key
@@ -36,6 +36,8 @@ class Jobs(Pool):
     Each message is a job whose asker waits for the result, as with ``Pool``. ``submit`` hands over a job that nobody
     needs to wait for. In a system with a store, submitted jobs outlive the process: each is done at least once.
     """
+
+    _takes_parcels = True
 
     @omit_key
     def __init__(
@@ -80,6 +82,8 @@ class Jobs(Pool):
         match message:
             case Submit():
                 return self._handle_submit(message)
+            case Parcel():
+                return self._handle_parcel(message)
             case Result(id):
                 self._reply_when_finished(self._table.require(id))
                 return ELSEWHERE
@@ -135,6 +139,14 @@ class Jobs(Pool):
             self._backlog.add(job.record)
             self._start_ready_jobs()
         return self._table.reply_when_stored(self._table.jobs[message.id], None)
+
+    def _handle_parcel(self, parcel: Parcel) -> Any:
+        """A posted message is submitted under an ID that its repeats share. After a refusal, the sender tries again."""
+        if self._table.store is None:
+            raise Refused(UNSUPPORTED, f"the system of {self.context.path} has no store for a posted job")
+        if parcel.number != parcel.first and f"{parcel.channel}-{parcel.number - 1}" not in self._table.jobs:
+            return Receipt(Outcome.BUSY)
+        return self._handle_submit(Submit(f"{parcel.channel}-{parcel.number}", parcel.type, parcel.body, 0, 0.0))
 
     def _accept_direct_job(self, message: Any) -> None:
         """Accept a message whose asker waits. It is not stored, as nobody would get its result after a restart."""
