@@ -80,7 +80,11 @@ def connect_pod(pod: Namespace, ip: str, switch_pid: int, services: IPv4Network,
     # While the switch is missing, pasta must not look for the cluster's addresses in the machine's networks.
     netlink.route("replace", dst=str(services.supernet()), type="unreachable")
     _delete_interface(netlink, INTERFACE)
-    end = [("IFLA_IFNAME", INTERFACE), ("IFLA_NET_NS_PID", pod.pid), ("IFLA_ADDRESS", _derive_mac(IPv4Address(ip)))]
+    end: Attributes = [
+        ("IFLA_IFNAME", INTERFACE),
+        ("IFLA_NET_NS_PID", pod.pid),
+        ("IFLA_ADDRESS", _derive_mac(IPv4Address(ip))),
+    ]
     _create_veth(pod, [("IFLA_NET_NS_PID", switch_pid), ("IFLA_MASTER", BRIDGE_INDEX)], end, IFF_UP)
     _add_address(netlink, INTERFACE, ip, pods.prefixlen)
     netlink.route("add", dst=str(services), gateway=str(gateway))
