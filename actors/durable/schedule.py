@@ -21,6 +21,9 @@ class Schedule:
         self._heap: list[tuple[float, int, str]] = []  # also contains replaced and removed entries
         self._numbers = itertools.count()
 
+    def __contains__(self, name: str) -> bool:
+        return name in self._entries
+
     def set(self, name: str, due: float | None) -> None:
         """Set the due time of ``name``. None removes the name."""
         if due is None:

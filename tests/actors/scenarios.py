@@ -26,6 +26,7 @@ from actors import (
     temporary,
 )
 from tests.actors.once_scenario import check_asks_take_effect_once
+from tests.actors.post_scenario import check_posts_take_effect_once
 from tests.actors.power_cut_scenarios import check_jobs_survive_power_cuts, check_state_survives_power_cuts
 from tests.actors.reminder_scenario import check_reminders_take_effect_once
 from tests.actors.remote_scenario import run_remote_scenario
@@ -356,6 +357,7 @@ SCENARIOS = (
     check_nothing_is_lost,
     check_reminders_take_effect_once,
     check_asks_take_effect_once,
+    check_posts_take_effect_once,
     check_streams_end_or_fail,
     check_replacements_cost_nothing,
 )

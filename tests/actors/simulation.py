@@ -5,7 +5,7 @@ supervisor with three workers, which crash, fail to start, and own timers and ch
 concurrently: messages into small mailboxes, late replies, watched actors being killed, a stream whose consumer crashes,
 restart limits, failing starts, registered names, a monitored group, a pool, a topic, stored state under power cuts, a
 lossy link, a second node, a service with idle keys, timers and jobs that is drained or stopped, reminders on two
-systems, retried asks with IDs, streamed replies, and a pool whose process is replaced.
+systems, retried asks with IDs, posted messages, streamed replies, and a pool whose process is replaced.
 """
 
 import asyncio

@@ -218,7 +218,7 @@ class Outbox:
                 waiter.set_result(None)
         for channel, number in numbers.items():
             channel.stored = number
-            if not channel.state.attempts:
+            if not channel.state.attempts or channel.name not in self._schedule:
                 self._start_courier(channel)
 
     # Couriers
@@ -253,6 +253,8 @@ class Outbox:
         if not self._is_running or channel in self._couriers or channel.name not in self._channels:
             return
         self._schedule.set(channel.name, None)
+        if channel.letters and not channel.has_stored_letters():  # Their commit starts the courier.
+            return
         self._couriers[channel] = self.cell.system.create_task(self._run_courier(channel), f"{self.cell.path}: post")
         if self.cell.timers is not None:
             self.cell.timers[self] = None

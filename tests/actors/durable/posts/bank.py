@@ -51,7 +51,7 @@ class Account(Actor):
             case Transfer(to, amount, delay_seconds):
                 self.add(-amount)
                 self.serial += 1
-                credit = Credit(amount, self.owner, 0 if delay_seconds else self.serial)
+                credit = Credit(amount, self.context.path, 0 if delay_seconds else self.serial)
                 self.context.post(self.find_account(to), credit, delay_seconds=delay_seconds)
             case Returned(Credit(amount)):
                 self.add(amount)
