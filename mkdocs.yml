@@ -104,7 +104,6 @@ nav:
       - concepts/recovery.md
       - concepts/networking.md
       - concepts/api-server.md
-      - concepts/scheduler.md
       - concepts/store.md
       - concepts/virtual-time.md
       - concepts/security.md
@@ -173,4 +172,3 @@ nav:
           - designs/0002-what-mail-costs.md
           - designs/0003-expressions.md
           - designs/0004-incarnations.md
-          - designs/0005-rejected-optimizations.md
