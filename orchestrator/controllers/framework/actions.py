@@ -69,10 +69,13 @@ class RequeueAt:
 
 @dataclass(frozen=True)
 class RequeueAfter:
+    """Call ``plan`` again after this delay, even if nothing changes."""
+
     delay: timedelta
 
 
 Action = Apply | Delete | SetStatus | SetCondition | Emit | RequeueAt | RequeueAfter
+"""One step of a plan."""
 Actions = Action | Iterable[Action | None] | None
 """What ``plan`` and ``cleanup`` return."""
 
