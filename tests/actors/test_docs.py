@@ -3,6 +3,7 @@
 import ast
 import asyncio
 import re
+import subprocess
 import sys
 import types
 from collections.abc import Callable
@@ -45,3 +46,10 @@ def test_the_page_runs_from_top_to_bottom(name: str, tmp_path: Path, monkeypatch
         if outcome is not None:
             with asyncio.Runner(loop_factory=LOOPS[loop_name]) as runner:
                 runner.run(outcome)
+
+
+@pytest.mark.slow
+def test_the_actor_of_the_readme_counts_across_runs(tmp_path: Path) -> None:
+    (program,) = [code for _, _, code in read_code_blocks(DOCS.parents[1] / "README.md") if "Durable" in code]
+    command = [sys.executable, "-c", program]
+    assert [subprocess.check_output(command, cwd=tmp_path, text=True) for _ in range(2)] == ["1\n", "2\n"]

@@ -17,7 +17,7 @@ from tests.e2e.binaries import skip_unavailable
 pytestmark = [pytest.mark.nightly, pytest.mark.slow]
 
 PYRIGHT = "pyright@1.1.414"
-EXAMPLE_FOLDERS = [str(ROOT / "examples/launchers"), str(ROOT / "examples/jobs")]
+EXAMPLE_FOLDERS = [str(ROOT / "examples" / name) for name in ("launchers", "jobs", "hosted")]
 """The folders of the modules that the guides import or quote."""
 TILTFILE_PAGE = ROOT / "docs/guides/images.md"
 PAGES = {ROOT / "README.md", *ROOT.glob("docs/getting-started/*.md"), *ROOT.glob("docs/guides/*.md")} - {TILTFILE_PAGE}
