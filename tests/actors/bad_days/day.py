@@ -2,7 +2,8 @@
 
 Within two leases, asks work on each system, the systems agree on the holder of each key, the reminders and jobs that
 came due during the event have run, and every acknowledged write is at the position that its reply named. Two holders of
-one key would give one position to two writes.
+one key would give one position to two writes. At the end, the money that the keys have posted to each other is
+conserved, and their states have no trace of the messages.
 
 The limit grows with the load of the machine. The counts tell how many checks have needed that.
 """
@@ -83,6 +84,8 @@ class Day:
             match json.loads(line):
                 case "acknowledged", path, position, entry:
                     self._acknowledged[path].append((position, entry))
+                case ["paid"]:
+                    self.counts["posted transfers"] += 1
                 case "done", name:
                     self.done.add(name)
                 case "reply", number, value if not self._replies[number].done():
@@ -148,7 +151,18 @@ class Day:
                 self.story[-1] += f", asks work at {time.strftime('%X')}"
                 await wait_until(lambda: self.planned <= self.done)
             await self._check_writes(is_last=not event)
+        await self._check_money()
         self._check_log()
+
+    async def _check_money(self):
+        async with asyncio.timeout(SETUP_SECONDS):
+            await self.call_all("stop_paying")
+            audits, previous = await self.call("a", "audit"), None
+            while audits != previous or not all(is_clean for _, is_clean in audits):
+                await asyncio.sleep(LEASE_SECONDS)
+                audits, previous = await self.call("a", "audit"), audits
+        assert self.counts["posted transfers"], "no transfer was acknowledged"
+        assert sum(balance for balance, _ in audits) == 0, f"the balances are {audits}"
 
     async def _check_writes(self, is_last):
         acknowledged = {

@@ -66,6 +66,42 @@ class Ledger(Actor):
         return self.context.system.name, len(self.entries) - 1
 
 
+class Pay(Ask[None]):
+    to: str
+
+
+class Receive(Tell):
+    source: str
+    number: int
+
+
+class Audit(Ask[tuple[int, bool]]):
+    """Reply with the balance, and whether the stored state has only the fields."""
+
+
+class Purse(Actor):
+    balance: Durable[int] = 0
+    sent: Durable[dict[str, int]]
+    received: Durable[dict[str, int]]
+
+    def __init__(self, key):
+        self.key = key
+
+    async def receive(self, message: Pay | Receive | Audit):
+        match message:
+            case Pay(to):
+                self.balance -= 1
+                self.sent[to] = self.sent.get(to, 0) + 1
+                self.context.post(self.context.system.ref("purses").of(to), Receive(self.key, self.sent[to]))
+            case Receive(source, number):
+                is_next = number == self.received.get(source, 0) + 1
+                self.balance += 1 if is_next else 1_000_000
+                self.received[source] = number
+            case Audit():
+                return self.balance, not self.context._require_saver().reminders.records
+        return None
+
+
 class SetAlarm(Ask[None]):
     pass
 
@@ -114,6 +150,8 @@ class Service:
         await self.system.listen("tcp://127.0.0.1:0", Secret(b"a secret of the tests"))
         self.accounts = await spawn(Keyed(Ledger), name="accounts")
         self.visits = await spawn(Keyed(Ledger, idle_seconds=0.5), name="visits")
+        self.purses = await spawn(Keyed(Purse, idle_seconds=0.5), name="purses")
+        self.is_paying = True
         self.queues = await spawn(Keyed(child(Jobs, Worker, PoolSize(0, 1)), idle_seconds=0.5), name="queues")
         self.own_queue = await repeat(
             lambda: spawn(Jobs, Worker, PoolSize(0, 1), name="queue", backoff=Backoff(maximum=1.0))
@@ -132,8 +170,15 @@ class Service:
             with suppress(ActorError, TimeoutError):
                 await self.append(keyed, random.choice(ACCOUNTS))
 
+        async def pay_once():
+            with suppress(ActorError, TimeoutError):
+                await self.purses.of(random.choice(ACCOUNTS)).ask(Pay(random.choice(ACCOUNTS)), LEASE_SECONDS / 2)
+                report("paid")
+
         for keyed in itertools.cycle([self.accounts, self.visits]):
             tasks.create_task(append_once(keyed))
+            if self.is_paying:
+                tasks.create_task(pay_once())
             await asyncio.sleep(PAUSE_SECONDS)
 
     async def find_holders(self):
@@ -157,6 +202,12 @@ class Service:
     async def read(self, *paths):
         ledgers = [repeat(lambda path=path: self.system.ref(path).ask(Read())) for path in paths]
         return dict(zip(paths, await asyncio.gather(*ledgers), strict=True))
+
+    async def stop_paying(self):
+        self.is_paying = False
+
+    async def audit(self):
+        return await asyncio.gather(*(repeat(lambda key=key: self.purses.of(key).ask(Audit())) for key in ACCOUNTS))
 
     async def freeze_in_transaction(self, statements, is_within_statement):
         self.system._store.options["connection_class"].trap = [statements, is_within_statement]

@@ -37,7 +37,7 @@ async def ask_until_answered(system, owner, message, ask_id=None):
 
 async def transfer(system):
     await ask_until_answered(system, "ann", bank.Credit(100), "salary")
-    assert await ask_until_answered(system, "ann", bank.Transfer("rent", "bob", 30), "rent") == 70
+    assert await ask_until_answered(system, "ann", bank.Transfer("bob", 30), "rent") == 70
 
 
 class DyingStore(SqliteStore):
@@ -61,7 +61,7 @@ async def main(path, step):
     async with System(store=DyingStore(path, int(step))) as system:
         await system.spawn(Keyed(bank.Account), name="accounts")
         await transfer(system)
-        while system.cells["accounts/ann"].actor.context.reminders():  # noqa: ASYNC110
+        while system.cells["accounts/ann"].actor.context._require_saver().reminders.records:  # noqa: ASYNC110
             await asyncio.sleep(0.01)
 
 

@@ -18,7 +18,7 @@ from tests.actors.restarts.fleet import Fleet
 pytestmark = pytest.mark.slow
 
 MIN_STEPS = 8
-"""Before and after the commits of the salary, the withdrawal, the deposit and the reminder's end."""
+"""Before and after the commits of the salary, the withdrawal, the deposit and its confirmation."""
 
 
 async def retry_and_read_balances(system):
@@ -60,15 +60,16 @@ def test_a_transfer_completes_once_after_an_outage_of_any_length(outage_days):
             await system.spawn(Keyed(bank.Account), name="accounts")
             await ask_until_answered(system, "ann", bank.Credit(100))
             first = len(commits)
-            await ask_until_answered(system, "ann", rent := bank.Transfer("rent", "bob", 30), "rent")
-            await asyncio.sleep(1.0)
+            await ask_until_answered(system, "ann", rent := bank.Transfer("bob", 30), "rent")
+            await asyncio.sleep(3.0)
         survivor = MemoryStore()
         for changes in commits[: first + last_commit]:
             survivor.apply(changes)
         await asyncio.sleep(outage_days * 86_400.0)
         async with System(store=survivor) as system:
             await system.spawn(Keyed(bank.Account), name="accounts")
-            await ask_until_answered(system, "ann", rent, "rent")
+            if not last_commit:  # The ID of the ask expires after a day.
+                await ask_until_answered(system, "ann", rent, "rent")
             await asyncio.sleep(120.0)
             balances = [await ask_until_answered(system, owner, bank.Balance()) for owner in ("ann", "bob")]
         return balances, first + last_commit >= len(commits)
