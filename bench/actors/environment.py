@@ -26,7 +26,8 @@ def build_command(library: Library, runs: int, cases: list[str]) -> list[str]:
 
 
 def _ensure_environment(library: Library) -> Path:
-    home = CACHE / library.package
+    packages = library.package.split()
+    home = CACHE / packages[0]
     python = home / "bin" / "python"
     marker = home / "installed"
     if marker.exists():
@@ -34,7 +35,7 @@ def _ensure_environment(library: Library) -> Path:
     shutil.rmtree(home, ignore_errors=True)
     _run_setup_command([sys.executable, "-m", "venv", str(home)])
     _run_setup_command(
-        [str(python), "-m", "pip", "install", "--quiet", "--disable-pip-version-check", library.package, "uvloop"]
+        [str(python), "-m", "pip", "install", "--quiet", "--disable-pip-version-check", *packages, "uvloop"]
     )
     marker.touch()
     return python

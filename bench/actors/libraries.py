@@ -19,7 +19,7 @@ class Library:
     name: str
     script: str
     package: str = ""
-    """Its name on PyPI; empty for Podium."""
+    """Its name on PyPI, and those of further packages that it needs; empty for Podium."""
     loop: str = "asyncio"
     remark: str = ""
 

@@ -17,6 +17,7 @@ BENCHMARKS = {
     # The arguments, a pattern of the output, and the required programs.
     "actors": ("--only podium --runs 1 --rounds 1 --cases ask", r"podium.*\d", ""),
     "actors.remote": ("--runs 1", r"remote_ask_64 +\d", ""),
+    "actors.transfers": ("--only podium-sqlite --rounds 1 --transfers 2", r"podium-sqlite \| \d", ""),
     "api": ("--seconds 1 --rounds 1 --cells get patch", r"patch.*\d", "wrk"),
     "containers": ("--pods 2 --rounds 1", r"\d", "docker"),
     "embedded_pod": ("--rounds 1", r"ratio \d", "docker"),
