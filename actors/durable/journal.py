@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Protocol
 
 from actors._core.loops import Loops
@@ -79,6 +79,8 @@ class Journal:
         """The keys that have a tombstone until their erased instance has stopped, by their state keys."""
         self.doubtful_name = ""
         """The name of a system on a shared store that looks random, until something is found under that name."""
+        self.adopt: Callable[[str], Awaitable[None]] | None = None
+        """With a shared store, this is awaited before a key or a prefix is read; see ``sharding.adoption``."""
         self.lease = 1
         """The number of the lease in a shared store. States loaded under an earlier one are not saved any more."""
 
@@ -99,6 +101,8 @@ class Journal:
         """The stored state of ``key``, after the changes of its last actor. Raises ``StoreFailed``."""
         if self.doubtful_name:
             await self._check_name(key)
+        if self.adopt is not None:
+            await self.adopt(key)
         while (entry := self.find_pending_entry(key)) is not None:
             await wait_for_commit(entry)
         if key not in self._loads:
@@ -143,6 +147,8 @@ class Journal:
         """The states whose keys begin with ``prefix``, after all changes made before. Raises ``StoreFailed``."""
         if self.doubtful_name:
             await self._check_name(prefix)
+        if self.adopt is not None:
+            await self.adopt(prefix)
         for key in [*self._writing, *self._queued]:
             entry = self.find_pending_entry(key) if key.startswith(prefix) else None
             if entry is not None:

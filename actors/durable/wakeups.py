@@ -9,6 +9,7 @@ cover all marks up to a given time, and a scan does not have to read the marks t
 
 import asyncio
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
@@ -23,6 +24,7 @@ from actors.durable.key import _find_parent_process_key
 from actors.durable.schedule import Schedule
 from actors.durable.storage import require_storage
 from actors.durable.store import Change
+from actors.errors import StoreFailed
 from actors.log import warn_once
 from actors.supervision import Keyed
 
@@ -181,6 +183,9 @@ class MarkScanner:
 async def wake_marked_keys(keyed: Cell, wake: Callable[[str], object]) -> None:
     """Until cancelled, let the scanner of the system start the due keys of ``keyed`` by calling ``wake``."""
     journal = require_storage(keyed.system).journal
+    if key := _find_parent_process_key(keyed):  # This read makes the parent adopt imported keys, with their marks.
+        with suppress(StoreFailed):
+            await journal.load(key)
     if journal.mark_scanner is None:
         journal.mark_scanner = MarkScanner(keyed.system)
     await journal.mark_scanner.serve(keyed, wake)
