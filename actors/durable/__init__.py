@@ -14,7 +14,7 @@ Modules in reading order:
   ``stranded`` (refuses names under which the work would not be found again).
 - One system: ``storage`` (the extension), ``journal`` (commits the changes of all actors together), ``isolation``
   (a refused key fails alone), ``wakeups`` (starts the keys whose stored work is due), ``key_listing``,
-  ``prefix_listing``, ``accepted`` (what a stop waits for).
+  ``prefix_listing``, ``accepted`` (what a stop waits for), ``layout`` (which keys belong to which actor).
 - Databases: ``store`` (their interface), ``sqlite`` with ``sqlite_lock``, ``etcd`` with ``etcd_client``,
   ``postgres`` with ``postgres_pool``.
 """

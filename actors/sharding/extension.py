@@ -12,6 +12,7 @@ from actors.durable.stranded import looks_random
 from actors.durable.wakeups import build_call
 from actors.errors import StoreFailed
 from actors.remoting.remoting import Remoting
+from actors.sharding.adoption import Adoption
 from actors.sharding.claims import Claims
 from actors.sharding.connector import Connector
 from actors.sharding.handover import Handover
@@ -31,6 +32,7 @@ class Sharding(Extension):
         self.holds, self.release = self.claims.holds, self.claims.release
         self.postpone_stream = self.handover.postpone_stream
         storage.lease_seconds, storage.answer_call = session.lease_seconds, self._answer_call
+        storage.journal.adopt = Adoption(system, session, storage.journal).adopt
         if looks_random(system.name) and not storage.has_stable_name:
             storage.journal.doubtful_name = system.name
 
