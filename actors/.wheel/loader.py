@@ -10,6 +10,10 @@ from importlib.machinery import PathFinder
 from importlib.util import module_from_spec
 from pathlib import Path
 
-spec = PathFinder.find_spec(__name__, [str(Path(__file__).with_name("podium_actors"))])
-package = sys.modules[__name__] = module_from_spec(spec)
+spec = PathFinder.find_spec("actors", [str(Path(__file__).with_name("podium_actors"))])
+package = sys.modules["actors"] = module_from_spec(spec)
 spec.loader.exec_module(package)
+if __name__ == "__main__":  # ``python -m actors`` has found this module instead of the package.
+    import runpy
+
+    runpy.run_module("actors", run_name="__main__")

@@ -83,6 +83,7 @@ class EtcdSession:
         self._name = self._client.name
         self._node_key = self._build_key("nodes", node)
         self._lock = asyncio.Lock()
+        self._is_reader = False
         self._lease = 0
         self._granted = 0  # the latest lease that is not revoked, also after a failed ``open``
         self._created = 0  # the revision that created the key of this system
@@ -111,6 +112,16 @@ class EtcdSession:
                 await self._client.close()
                 raise
             self._lease = lease
+
+    async def _open_for_reading(self) -> None:
+        """Open without a lease, so that nothing is or can be written. Raises ``StoreFailed``."""
+        self._is_reader = True
+        await self._client.open()
+        first, end = self._prefix.encode(), compute_prefix_end(self._prefix).encode()
+        if not (await self._read("kv/range", {"key": first, "range_end": end, "limit": 1, "keys_only": True})).get(
+            "kvs"
+        ):
+            raise StoreFailed(self._name, f"nothing is stored below the prefix {self._prefix}")
 
     async def _register_node(self, lease: int) -> bool:
         response = await self._call_idempotent(
@@ -193,12 +204,20 @@ class EtcdSession:
                 operations.append({"request_txn": attempt})
             await self._write_under_lease(lease, operations)
 
+    async def _list_claims(self) -> dict[str, str]:
+        """The name of the system that holds each claimed key."""
+        return {key: _decode_holder(value).node for key, value in await self._scan_kind("claims", "")}
+
+    async def _list_nodes(self) -> list[str]:
+        """The names of the systems that have a lease."""
+        return [node for node, _ in await self._scan_kind("nodes", "")]
+
     # States
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
         results = []
-        if not self._revision:
+        if not (self._revision or self._is_reader):
             await self._write_under_lease(self._lease, [])
         for start in range(0, len(keys), MAX_OPERATIONS // 2):
             operations = []
@@ -217,7 +236,10 @@ class EtcdSession:
 
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
         """The keys that begin with ``prefix``, in order, with their states."""
-        start, states = self._build_key("states", ""), []
+        return await self._scan_kind("states", prefix)
+
+    async def _scan_kind(self, kind: str, prefix: str) -> list[tuple[str, bytes]]:
+        start, states = self._build_key(kind, ""), []
         first = start + prefix.encode()
         end = first[:-1] + bytes([first[-1] + 1])
         more = True
@@ -237,11 +259,14 @@ class EtcdSession:
     async def _list_keys_of_kind(self, kind: str, after: str, end: str, limit: int) -> set[str]:
         request = {"range_end": self._build_key(kind, end), "limit": min(limit, PAGE), "keys_only": True}
         start, keys, more = len(self._build_key(kind, "")), set[str](), True
+        first = self._build_key(kind, after) + b"\0"
         while more and len(keys) < limit:
-            response = await self._read("kv/range", {**request, "key": self._build_key(kind, after) + b"\1"})
-            for key_value in response.get("kvs", []):
-                after = decode_key(key_value)[start:].partition(b"\0")[0].decode()
-                keys.add(after)
+            response = await self._read("kv/range", {**request, "key": first})
+            for name in map(decode_key, response.get("kvs", [])):
+                key = name[start : -1 - DIGITS if kind == "events" else None].decode()
+                first = self._build_event_range(key)[1] if kind == "events" else name + b"\0"
+                if key > after:
+                    keys.add(key)
             more = bool(response.get("more"))
         return keys
 
@@ -328,7 +353,7 @@ class EtcdSession:
         return responses
 
     async def _read(self, path: str, body: Any) -> Any:
-        if not self._lease:
+        if not (self._lease or self._is_reader):
             raise LeaseLost(self._name, f"the store is closed until {self._node} has a lease")
         return await self._call_idempotent(path, body)
 

@@ -68,6 +68,7 @@ class PostgresSession:
     def __init__(self, store: PostgresStore, node: str) -> None:
         self.lease_seconds = store.lease_seconds
         self._pool = ConnectionPool(store.url, store.options, store.lease_seconds / 4)
+        self._is_reader = False
         self._schema = f'"{store.schema}"'
         self._node = node
         self._lease_prefix = uuid.uuid4().hex  # A lease is this prefix and a number.
@@ -95,6 +96,13 @@ class PostgresSession:
             raise
         self._lease = self._format_latest_lease()
 
+    async def _open_for_reading(self) -> None:
+        """Open without a lease, so that nothing is or can be written. Raises ``StoreFailed``."""
+        self._is_reader = True
+        self._pool.open()
+        if not await self._has_tables():
+            raise StoreFailed("PostgreSQL", f"the schema {self._schema} has no tables of actors")
+
     def _give_up_lease(self) -> None:
         self._lease = ""
         self._lease_count += 1
@@ -102,10 +110,13 @@ class PostgresSession:
     def _format_latest_lease(self) -> str:
         return f"{self._lease_prefix}{self._lease_count:012}"
 
+    async def _has_tables(self) -> bool:
+        tables = " AND ".join(f"to_regclass('{{0}}.{name}') IS NOT NULL" for name in TABLE_NAMES)
+        return bool(await self._execute(f"SELECT WHERE {tables}"))
+
     async def _create_tables(self) -> None:
         """Create only what is missing: ``IF NOT EXISTS`` needs the privilege, and takes the locks, in any case."""
-        tables = " AND ".join(f"to_regclass('{{0}}.{name}') IS NOT NULL" for name in TABLE_NAMES)
-        if await self._execute(f"SELECT WHERE {tables}"):
+        if await self._has_tables():
             return
         has_schema = await self._execute("SELECT WHERE to_regnamespace('{0}') IS NOT NULL")
         lock = "SELECT pg_advisory_xact_lock(1094931538);"  # Others may create them, too.
@@ -152,7 +163,8 @@ class PostgresSession:
         """End the lease, and with it all claims."""
         self._give_up_lease()
         try:
-            await self._execute("DELETE FROM {0}.nodes WHERE starts_with(lease, $1)", self._lease_prefix)
+            if not self._is_reader:
+                await self._execute("DELETE FROM {0}.nodes WHERE starts_with(lease, $1)", self._lease_prefix)
         finally:
             self._pool.close()
 
@@ -181,6 +193,15 @@ class PostgresSession:
         """Give up claims."""
         delete = self._format_sql("DELETE FROM {0}.claims WHERE node = $1 AND key = ANY($2::text[])")
         await self._write_under_lease(lambda connection: connection.execute(delete, self._node, list(keys)))
+
+    async def _list_claims(self) -> dict[str, str]:
+        """The name of the system that holds each claimed key."""
+        select = "SELECT key, node FROM {0}.claims JOIN {0}.nodes USING (node) WHERE ends > clock_timestamp()"
+        return dict(await self._fetch_rows(select))
+
+    async def _list_nodes(self) -> list[str]:
+        """The names of the systems that have a lease."""
+        return [node for (node,) in await self._fetch_rows("SELECT node FROM {0}.nodes WHERE ends > clock_timestamp()")]
 
     # States
 
@@ -244,7 +265,7 @@ class PostgresSession:
         return int(status.rpartition(" ")[2])
 
     async def _fetch_rows(self, sql: str, *args: Any) -> list[Any]:
-        if self._transaction_in_doubt or not self._lease:
+        if self._transaction_in_doubt or not (self._lease or self._is_reader):
             await self._write_under_lease(lambda connection: asyncio.sleep(0))
         try:
             async with self._pool.acquire() as connection:

@@ -15,7 +15,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any
 
-from actors.durable.sqlite_lock import SqliteLock, replace_unless_open
+from actors.durable.sqlite_lock import SqliteLock, describe_holder, replace_unless_open
 from actors.durable.store import Change, Stored, compute_prefix_end
 from actors.errors import StoreFailed
 
@@ -34,20 +34,23 @@ OLDEST_SQLITE = (3, 33, 0)
 LOCK_SECONDS = 5.0
 """Time for another process that is ending to release the file."""
 LOCK_POLL_SECONDS = 0.05
-IN_USE = (
-    "another process or system uses it; start one system at its first use, not on import, because a reloader or a "
-    "rerun runs a module again, and give several processes a PostgresStore or an EtcdStore"
+SYSTEM_REMEDY = (
+    "start one system at its first use, not on import, because a reloader or a rerun runs a module again, and give "
+    "several processes a PostgresStore or an EtcdStore"
 )
 
 
 class SqliteStore:
     """An SQLite file. One process at a time can open it, as two would overwrite each other's states."""
 
+    _in_use_remedy = SYSTEM_REMEDY
+
     def __init__(self, path: str | Path) -> None:
         self.path = str(path)
         self._connection: sqlite3.Connection
         self._thread: ThreadPoolExecutor | None = None
         self._lock = SqliteLock()
+        self._is_reader = False
 
     async def open(self) -> None:
         """Open the file, or create it readable only by its owner. Raises ``StoreFailed``."""
@@ -67,6 +70,16 @@ class SqliteStore:
                 self._thread.submit(self._close_connection)
             self._end_thread()
             raise
+
+    async def _open_for_reading(self) -> None:
+        """Open a file that exists, and change nothing in it. Raises ``StoreFailed``."""
+        if not os.path.isfile(self.path):  # noqa: ASYNC240
+            raise StoreFailed(self.path, "there is no such file")
+        self._is_reader = True
+        try:
+            await self.open()
+        finally:
+            self._is_reader = False
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
@@ -124,7 +137,12 @@ class SqliteStore:
                 return False
             else:
                 return True
-        raise StoreFailed(self.path, IN_USE)
+        raise self._build_in_use_error()
+
+    def _build_in_use_error(self) -> StoreFailed:
+        holder = describe_holder(self.path)
+        cause = f"another process or system uses it: {holder}" if holder else "another process or system uses it"
+        return StoreFailed(self.path, f"{cause}; {self._in_use_remedy}")
 
     def _open_connection(self) -> None:
         is_locked = self._lock_file()
@@ -172,17 +190,21 @@ class SqliteStore:
         run = self._connection.execute
         run("PRAGMA locking_mode = EXCLUSIVE")
         try:
-            run("BEGIN EXCLUSIVE")
+            run("SELECT 1 FROM sqlite_schema LIMIT 0" if self._is_reader else "BEGIN EXCLUSIVE")
         except sqlite3.OperationalError as error:
             if error.sqlite_errorcode == sqlite3.SQLITE_BUSY:
-                raise StoreFailed(self.path, IN_USE) from error
+                raise self._build_in_use_error() from error
             raise
+        if self._is_reader:
+            if not self._read_version():
+                raise StoreFailed(self.path, "it is empty")
+            return
         with self._connection:
             self._migrate_schema()
         run("PRAGMA journal_mode = WAL")
         run("PRAGMA synchronous = FULL")
 
-    def _migrate_schema(self) -> None:
+    def _read_version(self) -> int:
         run = self._connection.execute
         ((application,),) = run("PRAGMA application_id")
         ((version,),) = run("PRAGMA user_version")
@@ -191,7 +213,11 @@ class SqliteStore:
             raise StoreFailed(self.path, "it is the database of another program")
         if version > VERSION:
             raise StoreFailed(self.path, f"its layout {version} is newer than this library, which knows {VERSION}")
-        for step in range(version, VERSION):
+        return int(version)
+
+    def _migrate_schema(self) -> None:
+        run = self._connection.execute
+        for step in range(self._read_version(), VERSION):
             for statement in MIGRATIONS[step].split(";"):
                 run(statement)
         run(f"PRAGMA application_id = {APPLICATION}")

@@ -89,6 +89,20 @@ def replace_unless_open(source: Path, target: Path) -> bool:
     return True
 
 
+def describe_holder(path: str) -> str:
+    """The process that has locked the file at ``path``. Empty if this user cannot see it, or there is no ``/proc``.
+
+    ``/proc/locks`` and ``F_OFD_GETLK`` do not name the process of an open file description lock.
+    """
+    target = Path(os.path.realpath(path))
+    for descriptor in Path("/proc").glob("[0-9]*/fd/*"):
+        with suppress(OSError):
+            process = descriptor.parents[1]
+            if descriptor.readlink() == target and b"lock:" in (process / "fdinfo" / descriptor.name).read_bytes():
+                return f"process {process.name} ({(process / 'comm').read_text(errors='replace').strip()})"
+    return ""
+
+
 def _lock_range(descriptor: int, kind: str, start: int, length: int) -> None:
     import fcntl
 
