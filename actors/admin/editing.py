@@ -6,7 +6,7 @@ JSON has less than the store: no time zones, no private attributes of models, an
 
 from collections import defaultdict, deque
 from collections.abc import Hashable
-from typing import Any
+from typing import Annotated, Any
 
 import msgspec
 
@@ -55,7 +55,7 @@ def apply_description(actor: StoredActor, edited: dict[str, Any]) -> StoredActor
         elif part == "events":
             _edit_events(state, _require(part, data, list[_EventData]))
         elif part == "migration":
-            state.snapshot.number = _require(part, data, int)
+            state.snapshot.number = _require(part, data, Annotated[int, msgspec.Meta(ge=0)])
         elif part == "reminders":
             _remove_reminders(state, shown[part], _require(part, data, dict[str, Any]))
         else:
