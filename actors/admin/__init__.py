@@ -6,5 +6,6 @@ Modules in reading order:
 - A store: ``address`` (how the user names it), ``database`` (reads actors, and writes under their claims).
 - One actor: ``contents`` (decodes its state), ``description`` (its JSON), ``json_form`` (the JSON of a stored value),
   ``editing`` (applies a changed description).
-- The commands: ``reading`` (``list``, ``show`` and ``export``), ``importing`` with ``export_file``, ``erasing``.
+- The commands: ``reading`` (``list``, ``show`` and ``export``), ``importing`` with ``export_file``, ``erasing``,
+  ``messages`` (``retry`` and ``discard``).
 """

@@ -13,6 +13,7 @@ from actors.admin.address import parse_address
 from actors.admin.erasing import erase_actor
 from actors.admin.errors import CommandFailed
 from actors.admin.importing import import_actors
+from actors.admin.messages import settle_failed_message
 from actors.admin.reading import export_actors, list_actors, show_actor
 from actors.admin.terminal import report
 from actors.errors import StoreFailed
@@ -55,6 +56,11 @@ def build_parser() -> argparse.ArgumentParser:
     erasing = add_command("erase", "delete an actor with its reminders, jobs and subscriptions", has_actor=True)
     erasing.add_argument("--descendants", choices=("erase", "keep"), help="what happens to the actors below it")
     erasing.add_argument("--yes", "-y", action="store_true", help="do not ask")
+    for name, summary in (
+        ("retry", "send a failed message again"),
+        ("discard", "delete a failed message, and print it"),
+    ):
+        add_command(name, summary, has_actor=True).add_argument("id", metavar="ID", help="as show prints it in failed")
     return parser
 
 
@@ -73,6 +79,8 @@ async def run_command(arguments: argparse.Namespace) -> None:
                 await import_actors(store, cast("io.BufferedReader", file), overwrite=arguments.overwrite)
         case "erase":
             await erase_actor(store, arguments.actor, descendants=arguments.descendants, is_confirmed=arguments.yes)
+        case "retry" | "discard":
+            await settle_failed_message(store, arguments.actor, arguments.id, discards=arguments.command == "discard")
 
 
 def main(argv: Sequence[str] | None = None) -> int:

@@ -1,7 +1,7 @@
 """Decodes what is stored of one actor, as far as that needs none of its classes."""
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from compression.zstd import ZstdError
 from contextlib import suppress
 
@@ -11,9 +11,18 @@ from actors.admin.database import StoredActor
 from actors.admin.json_form import DECODE_ERRORS
 from actors.durable.large.changes import apply_changes
 from actors.durable.layout import UNFINISHED
+from actors.durable.posts.records import decode_leftovers, encode_leftovers, list_unsent
 from actors.durable.reminders import ReminderRecord
 from actors.durable.replies import Replies
-from actors.durable.snapshot import REMINDERS, TOMBSTONE, Event, Snapshot, decode_snapshot, encode_snapshot
+from actors.durable.snapshot import (
+    LEFTOVERS_PREFIX,
+    REMINDERS,
+    TOMBSTONE,
+    Event,
+    Snapshot,
+    decode_snapshot,
+    encode_snapshot,
+)
 from actors.durable.state import CHANGES, FIELDS, REPLY_EVENT_PREFIXES
 from actors.durable.store import Stored
 from actors.durable.subscriptions import Record
@@ -33,11 +42,12 @@ class State:
     """The snapshot of an actor, with the library's events merged into it. Raises ``Unreadable``."""
 
     def __init__(self, stored: Stored) -> None:
-        self.is_erased = stored.state == TOMBSTONE
+        self.is_erased = stored.state == TOMBSTONE or _has_leftovers(stored)
         self.snapshot = Snapshot()
         self.events: list[Event] = []
         """Those of the application. They apply on top of the fields."""
         self.reminders: dict[str, ReminderRecord] = {}
+        """Including the records of posted messages."""
         self.replies = Replies("", math.inf)
         self._reply_events = [event for event in stored.events if event.startswith(REPLY_EVENT_PREFIXES[0])]
         if UNFINISHED in stored.events[-1:]:
@@ -45,10 +55,14 @@ class State:
         try:
             has_replies = any(event.startswith(REPLY_EVENT_PREFIXES) for event in stored.events)
             self._restore(self.replies.restore(stored) if has_replies else stored)
+            self.unsent = list_unsent(self.reminders)
         except (*DECODE_ERRORS, ZstdError) as error:
             raise Unreadable(str(error) or type(error).__name__) from error
 
     def _restore(self, stored: Stored) -> None:
+        if _has_leftovers(stored):
+            self.reminders = decode_leftovers(stored.state or b"")
+            return
         if stored.state is not None:
             self.snapshot = decode_snapshot(stored.state)
         reminders = _decode_reminders(self.snapshot.reminders) if self.snapshot.reminders else {}
@@ -74,10 +88,23 @@ class State:
         return Stored(encode_snapshot(self.snapshot, max_bytes), self._reply_events + events)
 
 
+def _has_leftovers(stored: Stored) -> bool:
+    return (stored.state or b"").startswith(LEFTOVERS_PREFIX)
+
+
+def change_reminders(stored: Stored, changes: Mapping[str, ReminderRecord | None]) -> Stored:
+    """A readable state with these records replaced. None deletes a record."""
+    if not _has_leftovers(stored):
+        return Stored(stored.state, [*stored.events, _encode((REMINDERS, changes))])
+    records = {**decode_leftovers(stored.state or b""), **changes}
+    return Stored(encode_leftovers({name: record for name, record in records.items() if record}) or None)
+
+
 class Contents:
     """The parts of ``actor``. A part that cannot be decoded is left out, and named in ``faults``."""
 
     def __init__(self, actor: StoredActor) -> None:
+        self.name = actor.name
         self.faults: list[str] = []
         self.state: State | None = None
         self.jobs: list[JobRecord] = []

@@ -198,6 +198,12 @@ class Writer(Reader):
                 size += measure(stored)
             await self._commit(session, batch)
 
+    async def update(self, key: str, old: Stored, new: Stored) -> None:
+        """Store in one commit what ``new`` adds to ``old``, or a state without events."""
+        first = len(old.events)
+        change = Change(key, None, new.events[first:], first) if new.events else Change(key, new.state or b"")
+        await self._commit(self._choose_session(key), [change])
+
     def _choose_session(self, key: str) -> Any:
         return self._sessions[split_name(find_owner(key))[0] if self._is_shared else ""]
 

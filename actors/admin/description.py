@@ -1,11 +1,16 @@
 """The JSON that ``show`` and ``export`` print for an actor."""
 
+from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any
 
+import msgspec
+
 from actors.admin.contents import Contents, State
-from actors.admin.json_form import decode_value, to_json
-from actors.durable.reminders import ReminderRecord
+from actors.admin.json_form import DECODE_ERRORS, decode_value, to_json
+from actors.durable.posts.records import Letter, Unsent
+from actors.durable.posts.returned import RETURNED, StoredReturn
+from actors.durable.reminders import POST_PREFIX, ReminderRecord
 from actors.durable.snapshot import Event
 from actors.durable.store import Stored
 from actors.encoding.supplement import split_any, unwrap
@@ -18,15 +23,43 @@ def describe(contents: Contents) -> dict[str, Any]:
     fields = {name: to_json(decode_value(unwrap(body)[0])) for name, body in state.snapshot.fields.items()}
     return {
         "unreadable": "; ".join(contents.faults) or None,
-        "erasing": state.is_erased,
+        "erased": state.is_erased,
         "migration": state.snapshot.number,
         "fields": None if contents.state is None else fields,
         "events": list(map(describe_event, state.events)),
-        "reminders": {name: _describe_reminder(record) for name, record in state.reminders.items()},
+        "reminders": {name: _describe_reminder(record) for name, record in select_reminders(state).items()},
+        "unsent": [describe_unsent(contents.name, message) for message in state.unsent if not message.has_failed],
+        "failed": [describe_unsent(contents.name, message) for message in state.unsent if message.has_failed],
         "jobs": list(map(_describe_job, contents.jobs)),
         "subscribers": [{"path": record.path, "system": record.node or None} for record in contents.subscriptions],
         "replies": len(state.replies.records),
     }
+
+
+def select_reminders(state: State) -> dict[str, ReminderRecord]:
+    return {name: record for name, record in state.reminders.items() if not name.startswith(POST_PREFIX)}
+
+
+def describe_unsent(sender: str, message: Unsent) -> dict[str, Any]:
+    return {
+        "id": message.id,
+        "to": message.path or sender,
+        "system": message.node or None,
+        **_describe_letter(message.letter),
+        "due": None if message.has_failed else _format_time(message.due),
+        "attempts": message.attempts,
+        "error": message.error or None,
+    }
+
+
+def _describe_letter(letter: Letter) -> dict[str, Any]:
+    if letter.type == RETURNED:
+        with suppress(*DECODE_ERRORS):
+            stored = msgspec.msgpack.decode(letter.body, type=StoredReturn)
+            refusal = _describe_body(stored.refusal)
+            returned = {"receiver": stored.path, **_describe_letter(stored.letter), "refusal": refusal}
+            return {"type": RETURNED, "message": returned}
+    return {"type": letter.type, "message": _describe_body(letter.body)}
 
 
 def describe_event(event: Event) -> dict[str, Any]:

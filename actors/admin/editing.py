@@ -48,7 +48,7 @@ def apply_description(actor: StoredActor, edited: dict[str, Any]) -> StoredActor
         raise ValueError("its state is unreadable, and can only be replaced: set all of its fields")
     state = contents.state or State(Stored())
     if state.is_erased:
-        raise ValueError("it is being erased")
+        raise ValueError("it is erased")
     for part, data in changed.items():
         if part == "fields":
             _edit_fields(state, shown[part] or {}, _require(part, data, dict[str, Any]))

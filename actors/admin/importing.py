@@ -9,7 +9,7 @@ from typing import IO, Any
 
 import msgspec
 
-from actors.admin.contents import State, Unreadable, iter_subscriptions
+from actors.admin.contents import State, Unreadable, change_reminders, iter_subscriptions
 from actors.admin.database import (
     BATCH_BYTES,
     BATCH_KEYS,
@@ -25,6 +25,7 @@ from actors.admin.errors import CommandFailed
 from actors.admin.export_file import Line, read_lines, rename
 from actors.admin.terminal import Progress, allow_interruption, count, join_some, report
 from actors.durable.layout import build_changes, split_name
+from actors.durable.posts.records import CHANNEL, decode_channel, select_kind, wrap_waking
 from actors.durable.store import Stored
 from actors.durable.wakeups import CALL_PREFIX, PREFIX, TOPIC_SUFFIX, Wakeup, format_mark_key, parse_mark_key
 
@@ -110,11 +111,24 @@ def _check_input(store: Any, file: io.BufferedReader, spool: _Spool) -> list[str
 def _adapt_to_file(actor: StoredActor) -> StoredActor:
     """A file has one system, whose name is in no key. Nothing there would ever delete the mark of a topic or a call."""
     actor = rename(actor, split_name(actor.name)[1])
+    if actor.name in actor.entries:
+        actor.entries[actor.name] = _forget_owners(actor.entries[actor.name])
     topic_mark = format_mark_key(0.0, actor.name + TOPIC_SUFFIX)
     is_call = actor.name.startswith(PREFIX) and parse_mark_key(actor.name).startswith(CALL_PREFIX)
     return StoredActor(
         actor.name, {key: item for key, item in actor.entries.items() if key != topic_mark and not is_call}
     )
+
+
+def _forget_owners(stored: Stored) -> Stored:
+    """Posted messages for the actor of a certain system would wait for ever for that system."""
+    changes = {}
+    if any(CHANNEL.encode() in data for data in (stored.state or b"", *stored.events)):
+        with suppress(Unreadable):
+            for channel_id, record in select_kind(State(stored).reminders, CHANNEL):
+                if (channel := decode_channel(record.body)).owner:
+                    changes[CHANNEL + channel_id] = wrap_waking(msgspec.structs.replace(channel, owner=""), record.due)
+    return change_reminders(stored, changes) if changes else stored
 
 
 def _adapt_to_shared_store(actor: StoredActor) -> StoredActor:

@@ -3,12 +3,13 @@
 from collections import Counter
 from typing import Any
 
-from actors.admin.contents import Contents, iter_subscriptions
+from actors.admin.contents import Contents, State, iter_subscriptions
 from actors.admin.database import StoredActor, open_reader
-from actors.admin.description import describe
+from actors.admin.description import describe, select_reminders
 from actors.admin.errors import CommandFailed
 from actors.admin.export_file import format_line
 from actors.admin.terminal import count, escape, print_json, print_line
+from actors.durable.store import Stored
 from actors.durable.subscriptions import format_ticket_key
 from actors.durable.wakeups import TOPIC_SUFFIX
 from actors.jobs.job import JobState
@@ -34,13 +35,16 @@ async def list_actors(store: Any, prefix: str) -> None:
 
 
 def _summarize(contents: Contents) -> str:
-    state, jobs = contents.state, Counter(job.state for job in contents.jobs)
+    state, jobs = contents.state or State(Stored()), Counter(job.state for job in contents.jobs)
+    failed = sum(message.has_failed for message in state.unsent)
     numbers = {
-        "reminder": 0 if state is None else len(state.reminders),
+        "reminder": len(select_reminders(state)),
+        "unsent message": len(state.unsent) - failed,
+        "failed message": failed,
         "job": jobs[JobState.WAITING] + jobs[JobState.RUNNING],
         "failed job": jobs[JobState.FAILED],
     }
-    words = ["unreadable"] * bool(contents.faults) + ["erasing"] * bool(state and state.is_erased)
+    words = ["unreadable"] * bool(contents.faults) + ["erased"] * state.is_erased
     return ", ".join(words + [count(number, noun) for noun, number in numbers.items() if number])
 
 

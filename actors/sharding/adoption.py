@@ -44,7 +44,7 @@ class Adoption:
         for cell in filter(None, map(self._system.cells.get, list_ancestors(path))):
             if isinstance(cell.spec.factory, Keyed):  # The lease is lost, and the state is that of a shared key.
                 return
-            if cell.spec.nodes:  # Everything in a worker process belongs to this system, also the keys.
+            if cell.actor is not None and cell.actor._relays_frames:  # In a worker process, also the keys are its own.
                 path, has_subtree = cell.path, True
                 break
         if await self._is_waiting(path, has_subtree):

@@ -51,6 +51,10 @@ class Plan(Ask[int]):
     text: str
 
 
+class Send(Ask[int]):
+    text: str
+
+
 class Read(Ask[str]):
     pass
 
@@ -73,12 +77,14 @@ class Base(Actor):
     def __init__(self, key: str = "") -> None:
         self.key = key
 
-    async def receive(self, message: Put | Drop | Plan | Read | Ring) -> Any:
+    async def receive(self, message: Put | Drop | Plan | Send | Read | Ring) -> Any:
         match message:
             case Read():
                 return repr((self.read(), sorted(self.context.reminders())))
             case Plan(text):
                 self.context.remind(text, DAY / 2, Ring(text))
+            case Send(text):
+                self.context.post(self.context.system.ref("plain").of("zoë"), Ring(text), delay_seconds=DAY / 2)
             case Ring(text):
                 self.put("rung")
                 self.effects.put_nowait(text)
@@ -193,10 +199,14 @@ async def open_shop(store, day=0, name="web-1"):
         yield Shop(system)
 
 
+RELEASED_KINDS = (Put, Put, Drop, Plan, Job)
+
+
 class Customer:
     """Does the same for each ``seed``. ``transcript`` has all replies."""
 
-    def __init__(self, seed):
+    def __init__(self, seed, kinds=(Put, Put, Put, Drop, Plan, Send, Job)):
+        self._kinds = kinds
         self._chance = random.Random(seed)
         self._due, self._asked, self._jobs = [], [], []
         self.transcript = []
@@ -219,8 +229,8 @@ class Customer:
     async def _take_step(self, shop, text):
         chance = self._chance
         index = chance.choice([chance.randrange(len(shop.actors)), -chance.randint(1, 3), 6, 18])
-        kind = chance.choice([Put, Put, Put, Drop, Plan, Job])
-        self._due += [text] * (kind in (Plan, Job))
+        kind = chance.choice(self._kinds)
+        self._due += [text] * (kind in (Plan, Send, Job))
         if kind is Job:
             self._jobs.append((index % 2, text))
             await submit(shop.queues[index % 2], Put(text), id=text, delay_seconds=DAY / 2)

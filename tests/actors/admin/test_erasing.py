@@ -16,7 +16,7 @@ pytestmark = pytest.mark.real_loop
 @pytest.mark.parametrize("answer", ["", "\n", "n\n", "yesterday\n"])
 async def test_only_a_yes_erases(tool, file, answer):
     await commit(file, Change("purse", b"\x80"))
-    assert "Erase purse for good? [y/N]" in await tool.fail("erase", file, "purse", stdin=answer)
+    assert "This deletes purse. Erase for good? [y/N]" in await tool.fail("erase", file, "purse", stdin=answer)
     assert await tool.list_names(file) == ["purse"]
 
 

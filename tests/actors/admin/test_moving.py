@@ -9,7 +9,7 @@ import pytest
 
 from actors import Job, System
 from tests.actors.admin.conftest import NEEDS_POSTGRES
-from tests.actors.admin.shop import PATIENCE, Customer, open_shop
+from tests.actors.admin.shop import PATIENCE, RELEASED_KINDS, Customer, open_shop
 from tests.actors.durable import released_data
 from tests.e2e.releases import RELEASES, extract_release, run_python
 
@@ -30,7 +30,7 @@ async def move_around(tool, create_place, source):
     return source
 
 
-@pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.nightly) for seed in range(2, 20))])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.nightly) for seed in range(1, 20))])
 async def test_every_actor_of_a_moved_store_behaves_as_in_one_that_stays(tool, create_place, seed):
     home, places = create_place(), list(map(create_place, KINDS))
     resident, traveller = Customer(seed), Customer(seed)
@@ -93,16 +93,17 @@ async def test_the_actors_of_an_earlier_release_continue_in_a_shared_store(tool,
 FIRST_DAY = f"""
 import asyncio, sys
 sys.path.append({str(TESTS.parents[1])!r})
-from tests.actors.admin.shop import Customer, open_shop
+from tests.actors.admin.shop import RELEASED_KINDS, Customer, open_shop
 
 async def main():
     async with open_shop(sys.argv[1]) as shop:
-        await Customer(5).spend_day(shop)
+        await Customer(5, RELEASED_KINDS).spend_day(shop)
 
 asyncio.run(main())
 """
 
 
+@pytest.mark.nightly
 async def test_a_generated_store_of_the_last_release_behaves_the_same_after_a_move(tool, create_place, file, tmp_path):
     (tmp_path / "release").mkdir()
     run_python(extract_release(RELEASES[-1], tmp_path / "release"), "-c", FIRST_DAY, file.store)
@@ -110,7 +111,7 @@ async def test_a_generated_store_of_the_last_release_behaves_the_same_after_a_mo
     target, transcripts = create_place("postgres"), []
     await tool.move(file, target)
     for second_place in (file, target):
-        customer = Customer(5)
+        customer = Customer(5, RELEASED_KINDS)
         async with open_shop(create_place().store) as shop:  # The customer learns what the release has done.
             await customer.spend_day(shop)
         async with open_shop(second_place.store, 1) as shop:
