@@ -95,6 +95,7 @@ nav:
           - guides/actors.md
           - guides/durable-state.md
           - guides/actor-databases.md
+          - guides/stored-actors.md
           - guides/jobs.md
           - guides/actors-in-services.md
   - Concepts:

@@ -6,9 +6,12 @@ import time
 from contextlib import asynccontextmanager
 
 import pytest
+from msgspec.msgpack import encode
 
-from actors import Actor, Ask, Durable, Keyed, Refused, Returned, System, Tell, unlimited
+from actors import Actor, Ask, Durable, Keyed, System, Tell, unlimited
 from actors.clock import LoopClock
+from actors.durable.posts.records import DELAYED, DelayedRecord, Letter, wrap_waking
+from actors.durable.posts.returned import build_return
 from actors.durable.store import Change
 from actors.testing import SharedMemoryStore, run
 from tests.actors.admin.shop import DAY, PATIENCE
@@ -35,13 +38,11 @@ class Desk(Actor):
     def __init__(self, key: str = "") -> None:
         pass
 
-    async def receive(self, message: Note | Post | Returned) -> None:
+    async def receive(self, message: Note | Post) -> None:
         if isinstance(message, Post):
             self.context.post(
                 self.context.system.ref(message.to), Note(message.text), delay_seconds=message.delay_seconds
             )
-        elif self.is_broken and isinstance(message, Note) and message.text == "rude":
-            raise Refused("rude")
         elif self.is_broken:
             raise RuntimeError("broken")
         else:
@@ -82,9 +83,9 @@ async def receive_notes(place, number):
 
 
 async def test_unsent_and_failed_messages_are_listed_and_shown(tool, file):
-    posts = Post("desks/bob", "a"), Post("desks/bob", "b"), Post("desks/cy", "c", DAY), Post("desks/dan", "rude")
+    posts = Post("desks/bob", "a"), Post("desks/bob", "b"), Post("desks/cy", "c", DAY)
     await fail_messages(file, *posts)
-    assert (await tool("list", file, "desks/ann")).endswith("  2 unsent messages, 2 failed messages\n")
+    assert (await tool("list", file, "desks/ann")).endswith("  2 unsent messages, 1 failed message\n")
     shown = await tool.show(file, "desks/ann")
     assert shown["reminders"] == {}
     assert [(item["to"], item["message"]["text"]) for item in shown["unsent"]] == [
@@ -93,8 +94,15 @@ async def test_unsent_and_failed_messages_are_listed_and_shown(tool, file):
     ]
     failed = {item["to"]: item for item in shown["failed"]}
     assert (failed["desks/bob"]["message"], failed["desks/bob"]["error"]) == ({"text": "a"}, "RuntimeError: broken")
-    returned = failed["desks/ann"]["message"]
-    assert (returned["receiver"], returned["message"]) == ("desks/dan", {"text": "rude"})
+
+
+async def test_a_refusal_on_its_way_back_is_shown_with_the_refused_message(tool, file):
+    letter = build_return("", "desks/dan", Letter("Note", encode({"text": "a"})), encode(["rude", "", None]))
+    records = {f"{DELAYED}1": wrap_waking(DelayedRecord("", "", letter), 1.0)}
+    await commit(file, Change("desks/ann", encode({"//reminders": records})))
+    (unsent,) = (await tool.show(file, "desks/ann"))["unsent"]
+    refused = {"receiver": "desks/dan", "type": "Note", "message": {"text": "a"}, "refusal": ["rude", "", None]}
+    assert (unsent["to"], unsent["message"]) == ("desks/ann", refused)
 
 
 @pytest.mark.parametrize("is_erased", [False, True])
