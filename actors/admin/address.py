@@ -1,6 +1,7 @@
 """Turns the store on the command line into an object. No message repeats the address, which may have a password."""
 
 import os
+import re
 import ssl
 from typing import Any
 from urllib.parse import parse_qsl, quote, unquote, urlencode
@@ -11,6 +12,8 @@ from actors.durable.sqlite import SqliteStore
 LEASE_SECONDS = 30
 """If a command is killed, its claims last this long. A call of the store may take a quarter of it."""
 FORMS = "the path of an SQLite file, postgresql://USER@HOST/DATABASE?schema=SCHEMA, or etcd://HOST:PORT/PREFIX"
+
+_HOST = re.compile(r"(?:\[[^]]*\]|[^:]*)(?::\d{1,5})?")
 
 
 class _SqliteFile(SqliteStore):
@@ -41,11 +44,19 @@ def _parse_postgres(address: str) -> Any:
     from actors.durable.postgres import PostgresStore  # asyncpg is optional
 
     url, _, query_text = address.partition("?")
+    _check_hosts(url.partition("://")[2].partition("/")[0].rpartition("@")[2])
     query = dict(parse_qsl(query_text))
     schema = query.pop("schema", "actors")
     attributes = query.pop("target_session_attrs", "primary")  # The default would refuse a role that may only read.
     url = f"{url}?{urlencode(query)}" if query else url
-    return PostgresStore(url, schema, lease_seconds=LEASE_SECONDS, target_session_attrs=attributes)
+    store = PostgresStore(url, schema, lease_seconds=LEASE_SECONDS, target_session_attrs=attributes)
+    store.session("")  # This parses the options of the URL.
+    return store
+
+
+def _check_hosts(hosts: str) -> None:
+    if not all(map(_HOST.fullmatch, hosts.split(","))):
+        raise ValueError("expected HOST or HOST:PORT; percent-encode the special characters of a password")
 
 
 def _parse_etcd(address: str, *, is_secure: bool) -> Any:
@@ -54,6 +65,7 @@ def _parse_etcd(address: str, *, is_secure: bool) -> Any:
     location, _, query_text = address.partition("?")
     user, _, location = location.rpartition("@")
     hosts, _, prefix = location.partition("/")
+    _check_hosts(hosts)
     if user and ":" not in user:
         user += ":" + quote(os.environ.get("ETCDCTL_PASSWORD", ""), safe="")
     files = dict(parse_qsl(query_text))
@@ -66,6 +78,8 @@ def _parse_etcd(address: str, *, is_secure: bool) -> Any:
 
 
 def _create_tls_context(files: dict[str, str]) -> ssl.SSLContext:
+    if missing := [path for path in files.values() if not os.path.isfile(path)]:
+        raise ValueError(f"there is no file {missing[0]}")
     context = ssl.create_default_context(cafile=files.get("cacert"))
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # It refuses authorities that etcd accepts.
     if "cert" in files:

@@ -34,6 +34,7 @@ OLDEST_SQLITE = (3, 33, 0)
 LOCK_SECONDS = 5.0
 """Time for another process that is ending to release the file."""
 LOCK_POLL_SECONDS = 0.05
+IN_USE = "another process or system uses it"
 SYSTEM_REMEDY = (
     "start one system at its first use, not on import, because a reloader or a rerun runs a module again, and give "
     "several processes a PostgresStore or an EtcdStore"
@@ -78,6 +79,11 @@ class SqliteStore:
         self._is_reader = True
         try:
             await self.open()
+        except StoreFailed as failure:
+            if os.access(self.path, os.W_OK) or failure.cause.startswith(IN_USE):
+                raise
+            cause = "this user may not write the file, which its lock needs; run as its owner, or read a copy"
+            raise StoreFailed(self.path, f"{failure.cause}; {cause}") from failure
         finally:
             self._is_reader = False
 
@@ -141,7 +147,7 @@ class SqliteStore:
 
     def _build_in_use_error(self) -> StoreFailed:
         holder = describe_holder(self.path)
-        cause = f"another process or system uses it: {holder}" if holder else "another process or system uses it"
+        cause = f"{IN_USE}: {holder}" if holder else IN_USE
         return StoreFailed(self.path, f"{cause}; {self._in_use_remedy}")
 
     def _open_connection(self) -> None:

@@ -1,5 +1,6 @@
 """What ``import`` accepts, refuses and overwrites."""
 
+import asyncio
 import json
 
 import pytest
@@ -10,7 +11,7 @@ from actors.durable.etcd import MAX_BYTES
 from actors.durable.layout import build_changes
 from actors.durable.store import Change, Stored
 from tests.actors.admin.conftest import NEEDS_POSTGRES
-from tests.actors.admin.shop import PATIENCE, Put, open_shop
+from tests.actors.admin.shop import PATIENCE, Put, Read, open_shop
 from tests.actors.admin.stores import commit, open_session, read_all
 
 pytestmark = pytest.mark.real_loop
@@ -77,6 +78,15 @@ async def test_no_system_gets_a_key_while_a_writer_has_claimed_an_actor_below_it
             assert "web-2" in await session._list_nodes()
         assert (await session.claim(["shop/purses/ann"], ""))[0].node == "web-1"
         assert await session._list_nodes() == ["web-1"]
+
+
+async def test_an_ask_waits_for_the_claim_of_a_writer_and_finds_what_it_has_written(shared):
+    async with open_shop(shared.store) as shop, asyncio.TaskGroup() as group:
+        async with open_writer(shared.store) as writer:
+            await writer.claim(["plain/ann"])
+            reply = group.create_task(shop.actors[0].ask(Read(), PATIENCE))
+            await writer.write([("plain/ann", Stored(encode({"texts": ["imported"]})))])
+        assert await reply == "(['imported', {}], [])"
 
 
 @pytest.mark.slow

@@ -8,10 +8,12 @@ import pytest
 from msgspec.msgpack import encode
 
 from actors import System, submit
+from actors.durable.etcd import EtcdStore
 from actors.durable.store import Change
-from tests.actors.admin.conftest import NEEDS_POSTGRES
+from tests.actors.admin.conftest import LEASE_SECONDS, NEEDS_POSTGRES, Place
 from tests.actors.admin.shop import DAY, PATIENCE, Drop, Plan, Put, open_shop
-from tests.actors.admin.stores import commit, read_all
+from tests.actors.admin.stores import commit, open_session, read_all
+from tests.store.etcd import run_etcd
 
 pytestmark = pytest.mark.real_loop
 
@@ -76,6 +78,23 @@ async def test_a_role_that_may_only_read_suffices(tool, create_place, postgres_u
     assert (await tool.show(place.address.replace("test@", "watcher@"), "purse"))["fields"] == {"coins": 5}
 
 
+@pytest.mark.slow
+async def test_the_password_for_etcd_comes_from_the_environment(tool, tmp_path, monkeypatch):
+    with run_etcd(tmp_path / "etcd", "--bcrypt-cost", "4") as url:
+        async with open_session(
+            Place("", EtcdStore(url.replace("//", "//root:a%2Fb@"), lease_seconds=LEASE_SECONDS))
+        ) as session:
+            await session.commit([Change("purse", b"\x80")])
+            await session._client.call("auth/user/add", {"name": "root", "password": "a/b"})
+            await session._client.call("auth/user/grant", {"user": "root", "role": "root"})
+            await session._client.call("auth/enable", {})
+        address = url.replace("http://", "etcd://root@")
+        monkeypatch.setenv("ETCDCTL_PASSWORD", "wrong")
+        assert "authentication failed" in await tool.fail("list", address)
+        monkeypatch.setenv("ETCDCTL_PASSWORD", "a/b")
+        assert await tool.list_names(address) == ["purse"]
+
+
 async def test_an_open_file_is_refused_with_its_holder_and_its_backup_is_read_unchanged(tool, file, monkeypatch):
     monkeypatch.setattr("actors.durable.sqlite.LOCK_SECONDS", 0.0)
     await commit(file, Change("purse", encode({"coins": 5})))
@@ -98,7 +117,13 @@ async def test_a_mistyped_store_is_reported_and_not_created(tool, place, command
 
 
 @pytest.mark.parametrize(
-    "address", ["mysql://ann:secret@db", "etcd://ann:secret@db/x?y=1", "postgres://a:secret@db?schema=-"]
+    "address",
+    [
+        "mysql://ann:secret@db",
+        "postgres://ann:secret/x@db",
+        "etcd://ann:secret@db/x?y=1",
+        "postgres://a:secret@db?schema=-",
+    ],
 )
 async def test_a_wrong_address_is_refused_without_its_password(tool, address):
     message = await tool.fail("list", address)
