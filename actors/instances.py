@@ -14,9 +14,9 @@ from actors._core.restart_manager import RestartManager
 from actors._core.slips import EVENT_SIGNATURES, SIGNATURES, warn_about_signatures
 from actors.actor import Actor
 from actors.context import Context
-from actors.errors import UNHANDLED, Refused
+from actors.errors import UNHANDLED, UNSUPPORTED, Refused
 from actors.exit import Exit
-from actors.message import POST_MARK, STREAM_MARK
+from actors.message import POST_MARK, STREAM_MARK, Postal, Release
 from actors.processes.placement import Placed
 from actors.supervision import DynamicSupervisor, Keyed, Supervisor
 
@@ -132,9 +132,17 @@ def build_marked_handler(cell: Cell, mark: str, ask_id: str) -> Handler:
 
         return partial(receive_streamed, cell)
     if mark == POST_MARK:
-        from actors.durable.posts.inbox import receive_posted
-
-        return partial(receive_posted, cell)
+        return partial(_receive_posted, cell)
     from actors.durable.once import receive_once
 
     return partial(receive_once, cell, ask_id)
+
+
+async def _receive_posted(cell: Cell, message: Postal) -> Any:
+    if (saver := cell.context._find_saver()) is not None:
+        return await saver.receive_posted(message)
+    if isinstance(message, Release):
+        return None
+    if cell.actor is not None and cell.actor._takes_parcels:
+        return await cell.receive(message)
+    raise Refused(UNSUPPORTED, f"{cell.path} has no Durable fields, so it cannot store the effect of a posted message")

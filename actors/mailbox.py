@@ -11,7 +11,7 @@ import msgspec
 
 from actors.call import TickCall, is_cancelled_tick, read_call
 from actors.codec import Frame
-from actors.message import Message
+from actors.message import Message, Postal
 
 DEFAULT_CAPACITY = 1024
 """Default capacity of a mailbox, in messages."""
@@ -101,7 +101,8 @@ class MailboxQueue:
         queue = self._get_queue(urgent)
         if isinstance(queue, KeyedQueue):
             assert self.overflow.key is not None, "keep_latest has a key"
-            return self._count_dropped(queue.put(self.overflow.key(message), frame, self.capacity))
+            key = object() if isinstance(message, Postal) else self.overflow.key(message)
+            return self._count_dropped(queue.put(key, frame, self.capacity))
         if len(queue) < self.capacity and not (self.waiting and self.waiting[urgent]):
             queue.append(frame)
             return None

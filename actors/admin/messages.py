@@ -21,7 +21,7 @@ async def settle_failed_message(store: Any, name: str, message_id: str, *, disca
     async with open_writer(store) as writer:
         await writer.claim([name])
         stored = (await writer.load_actor(name)).entries.get(name, Stored())
-        state, message = _find_failed(name, stored, message_id)
+        state, message = _find_stuck(name, stored, message_id)
         now = time.time()
         changes = (discard_failed if discards else retry_failed)(state.reminders, message_id, now)
         marks = [key for key in await writer.list_keys(PREFIX) if parse_mark_key(key) == name]
@@ -34,16 +34,16 @@ async def settle_failed_message(store: Any, name: str, message_id: str, *, disca
     report(f"discarded {message_id}" if discards else f"{name} will send {message_id} again")
 
 
-def _find_failed(name: str, stored: Stored, message_id: str) -> tuple[State, Unsent]:
+def _find_stuck(name: str, stored: Stored, message_id: str) -> tuple[State, Unsent]:
     try:
         state = State(stored)
     except Unreadable as error:
         raise CommandFailed(f"the state of {name} is unreadable: {error}") from error
-    failed = {message.id: message for message in state.unsent if message.has_failed}
-    if message_id not in failed:
-        found = f"these have failed: {join_some(list(failed))}" if failed else "none has failed"
-        raise CommandFailed(f"{name} has no failed message {message_id}; {found}")
-    return state, failed[message_id]
+    stuck = {message.id: message for message in state.unsent if message.attempts}
+    if message_id not in stuck:
+        found = f"these are stuck: {join_some(list(stuck))}" if stuck else "none is stuck"
+        raise CommandFailed(f"{name} has no failed or waiting message {message_id}; {found}")
+    return state, stuck[message_id]
 
 
 def build_due_mark(name: str, now: float) -> dict[str, Stored]:

@@ -28,7 +28,7 @@ from actors.durable.wakeups import PREFIX, Wakeup, WakeupMark, parse_mark_key
 from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed, Unpackable, find_refusal
 from actors.exit import CRASHED, MOVED, NORMAL, Exit, describe_error
 from actors.log import log
-from actors.message import Release, type_name
+from actors.message import Postal, Release, type_name
 from actors.supervision import Keyed
 
 if TYPE_CHECKING:
@@ -176,12 +176,13 @@ class StateSaver(Saver):
                 self._outbox.begin()
         return self._outbox
 
-    def require_inbox(self) -> Inbox:
+    async def receive_posted(self, message: Postal) -> Any:
+        """Takes the place of the actor's handler."""
         if self._inbox is None:
             from actors.durable.posts.inbox import Inbox  # needed only here
 
             self._inbox = Inbox(self._cell, self, self._key)
-        return self._inbox
+        return await self._inbox.receive(message)
 
     def has_unsaved_changes(self) -> bool:
         """Whether the next save changes the fields, events or reminders."""
@@ -328,7 +329,7 @@ class StateSaver(Saver):
         cell = self._cell
         if cell.box.urgent or not cell.box.normal or not self._is_local_key():
             return False
-        return cell.system.codec.resolve_route(cell.box.normal[0][0]).type_name == RELEASE
+        return cell.system.codec.resolve_route(next(iter(cell.box.normal))[0]).type_name == RELEASE
 
     def _is_local_key(self) -> bool:
         """The messages of a key in a worker process wait in the parent."""
@@ -416,7 +417,7 @@ class StateSaver(Saver):
         except Refused, MailboxFull:
             raise
         except BaseException as error:
-            self._discard_changes(error, delivery)
+            self._discard_changes(error, frame)
             raise
         finally:
             self._handling = False
@@ -438,13 +439,17 @@ class StateSaver(Saver):
             self._cell.system.dead_letters.publish(self._cell.path, frame, "refused")
         delivery.reminders.complete(delivery)
 
-    def _discard_changes(self, error: BaseException, delivery: Delivery | None = None) -> None:
-        """Save nothing further, except that the reminder of ``delivery`` has failed. The instance must then end."""
+    def _discard_changes(self, error: BaseException, frame: Frame | None = None) -> None:
+        """Save nothing further, except that a stored message of the actor has failed. The instance must then end."""
         may_write = not self._saving_disabled and not self._erased and self._journal.lease == self._lease
         self._saving_disabled = True
-        if delivery is not None and may_write and isinstance(error, Exception):
+        if frame is None or not may_write or not isinstance(error, Exception):
+            return
+        if (delivery := self._find_delivery(frame)) is not None:
             delivery.reminders.roll_back()
             delivery.reminders.retry(delivery)
+            self._write_reminders()
+        elif self._outbox is not None and self._outbox.record_crash(frame, error):
             self._write_reminders()
 
     async def _save_and_reply(self, frame: Frame | None, result: Any) -> Any:
@@ -494,7 +499,7 @@ class StateSaver(Saver):
         except Exception as error:
             must_discard = delivery is not None or self._erase_pending
             if not self._saving_disabled and (must_discard or self._state.has_unsaved_changes()):
-                self._discard_changes(error, delivery)
+                self._discard_changes(error, frame)
                 self._cell.end(Exit(CRASHED, f"{describe_error(error)} (in a later reply)"), error)
             raise
         except asyncio.CancelledError as error:

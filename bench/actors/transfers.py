@@ -7,6 +7,7 @@ comes from npm. The servers listen on the loopback ports 5122, 8080, 9070 and 90
 import argparse
 import asyncio
 import os
+import signal
 import statistics
 import subprocess
 import sys
@@ -32,11 +33,11 @@ START_SECONDS = 120.0
 def run_program(folder: str, *command: str | Path) -> Iterator[None]:
     environment = {**os.environ, "HOME": folder, "PYTHONPATH": f"{PEERS}{os.pathsep}{PEERS.parents[2]}"}
     environment |= {"DO_NOT_TRACK": "1", "RESTATE_DISABLE_TELEMETRY": "true"}
-    with subprocess.Popen(command, cwd=folder, env=environment, stdout=subprocess.DEVNULL) as process:
+    with subprocess.Popen(command, cwd=folder, env=environment, stdout=subprocess.DEVNULL, process_group=0) as process:
         try:
             yield
         finally:
-            process.kill()
+            os.killpg(process.pid, signal.SIGKILL)
 
 
 def install_restate_server() -> Path:

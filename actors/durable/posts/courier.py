@@ -2,22 +2,21 @@
 
 import asyncio
 from itertools import islice
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from actors._core.asks import OK, OpenAsk
+from actors._core.cell import Cell
 from actors.call import PLAIN
 from actors.durable.posts.records import CHANNEL, ChannelRecord, Letter
 from actors.durable.posts.returned import RETURNED, build_return
 from actors.durable.reminders import RETRY_BACKOFF
+from actors.durable.storage import Storage
 from actors.errors import UNSUPPORTED, Refused
 from actors.exit import MISSING
 from actors.log import log
 from actors.message import Outcome, Parcel, Postal, Receipt, Release
 from actors.ref import Down, Ref
 from actors.remote_errors import FrameTooLarge
-
-if TYPE_CHECKING:
-    from actors.durable.posts.outbox import Outbox
 
 MAX_WINDOW = 64
 ATTEMPT_SECONDS = 300.0
@@ -56,10 +55,24 @@ class Channel:
         return next(iter(self.letters), self.stored + 1) <= self.stored
 
 
+class Sender(Protocol):
+    """What a courier needs of the outbox."""
+
+    cell: Cell
+    storage: Storage
+    is_erased: bool
+
+    def append(self, node: str, path: str, letter: Letter) -> None: ...
+    def settle(self, channel: Channel, number: int) -> None: ...
+    def remove(self, channel: Channel) -> None: ...
+    def note_change(self, channel: Channel) -> None: ...
+    def store(self) -> asyncio.Future[None]: ...
+
+
 class Courier:
     """One run of attempts. After an attempt that settles nothing, it sets the channel's ``due`` and gives up."""
 
-    def __init__(self, outbox: Outbox, channel: Channel) -> None:
+    def __init__(self, outbox: Sender, channel: Channel) -> None:
         self._outbox = outbox
         self._channel = channel
         self._cell = outbox.cell
@@ -124,16 +137,21 @@ class Courier:
         return self._cell.system.ref(state.path, node) if state.path else self._cell.ref
 
     async def _send(self, messages: list[Any]) -> list[Answer]:
-        """Ask all at once, without a task for each."""
+        """Ask all at once, without a task for each. The answers end with the first letter that was not handled."""
         cell, receiver = self._cell, self._find_receiver()
         system, envelope = cell.system, receiver._get_envelope(messages[0], cell)
         asks: list[OpenAsk] = []
+        answers: list[Answer] = []
         rooms: list[asyncio.Future[bool] | bool] = []
         try:
             for message in messages:
                 asks.append(ask := system.asks.open(ATTEMPT_SECONDS, None))
                 rooms.append(receiver._deliver_frame((envelope, ask[1], system.codec.encode_raw(message))))
-            return [_read_answer(receiver, type(messages[0]), *await ask[2]) for ask in asks]
+            for ask in asks:
+                answers.append(answer := _read_answer(receiver, type(messages[0]), *await ask[2]))
+                if answer is not None and not _has_outcome(answer, Outcome.REFUSED):
+                    break
+            return answers
         finally:
             for ask in asks:
                 system.asks.close(ask)
@@ -145,21 +163,21 @@ class Courier:
 
     async def _settle(self, parcels: list[Parcel], answers: list[Answer]) -> bool:
         """Delete the letters up to the first one that was not handled. Returns whether to go on at once."""
-        channel, has_refusals = self._channel, False
+        channel, must_store = self._channel, self._channel.state.attempts > 0
         channel.window = 1
-        for parcel, answer in zip(parcels, answers, strict=True):
+        for parcel, answer in zip(parcels, answers, strict=False):
             if isinstance(answer, Receipt) and answer.outcome is Outcome.REFUSED:
-                has_refusals = True
+                must_store = True  # The next letter lets the receiver forget the refusal.
                 self._return_letter(channel.letters[parcel.number], answer.data)
             elif answer is not None:
-                if parcel.number == parcel.first or (isinstance(answer, Receipt) and answer.outcome is Outcome.CRASHED):
-                    self._handle_failure(answer)
+                if parcel.number == parcel.first or _has_outcome(answer, Outcome.CRASHED):
+                    self.handle_failure(answer)
                 break
             self._outbox.settle(channel, parcel.number)
             self._reset_attempts()
             self.has_delivered, channel.window = True, min(MAX_WINDOW, 2 * (parcel.number - parcel.first + 1))
         self._outbox.note_change(channel)
-        if has_refusals:  # The next letter lets the receiver forget them.
+        if must_store or channel.state.attempts:
             await self._outbox.store()
         return not channel.state.attempts
 
@@ -171,7 +189,7 @@ class Courier:
             returned = build_return(state.owner or state.node, state.path or self._cell.path, letter, refusal)
             self._outbox.append("", "", returned)
 
-    def _handle_failure(self, answer: Receipt | Exception) -> None:
+    def handle_failure(self, answer: Receipt | Exception) -> None:
         state, outcome = self._channel.state, answer.outcome if isinstance(answer, Receipt) else None
         is_unfit = isinstance(answer, FrameTooLarge) or (isinstance(answer, Refused) and answer.code == UNSUPPORTED)
         if is_unfit or outcome is Outcome.CRASHED:
@@ -228,6 +246,10 @@ def _read_answer(receiver: Ref[Any], cls: type[Postal], status: int, body: bytes
     except Refused as error:  # A later release has another outcome.
         return error
     return receipt
+
+
+def _has_outcome(answer: Answer, outcome: Outcome) -> bool:
+    return isinstance(answer, Receipt) and answer.outcome is outcome
 
 
 def _describe(answer: Receipt | Exception) -> str:

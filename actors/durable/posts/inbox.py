@@ -3,22 +3,22 @@
 import asyncio
 import os
 from collections.abc import Awaitable
-from typing import Any
+from typing import Any, Protocol
 
 from actors._core.asks import OK
 from actors._core.cell import Cell
+from actors._core.interceptors import Handler
 from actors._core.owned import ELSEWHERE, Later
 from actors.call import read_call
 from actors.durable.posts import records
 from actors.durable.posts.records import RECEIVED, Letter, ReceivedRecord
-from actors.durable.posts.returned import open_letter
-from actors.durable.saver import StateSaver
+from actors.durable.posts.returned import describe_crash, open_letter
+from actors.durable.reminders import Reminders
 from actors.durable.schedule import Schedule, ScheduleTimer
 from actors.durable.storage import require_storage
 from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import wrap
-from actors.errors import UNSUPPORTED, MailboxFull, OutboxFull, Refused, StoreFailed, find_refusal
-from actors.exit import describe_error
+from actors.errors import MailboxFull, Refused, find_refusal
 from actors.message import Outcome, Parcel, Postal, Receipt, Release
 
 TICKET_SECONDS = 10.0
@@ -26,15 +26,15 @@ TICKET_SECONDS = 10.0
 UNKNOWN_CHANNEL = ReceivedRecord(0)
 
 
-async def receive_posted(cell: Cell, message: Postal) -> Any:
-    """Takes the place of the actor's handler."""
-    if (saver := cell.context._find_interceptor(StateSaver)) is not None:
-        return await saver.require_inbox().receive(message)
-    if isinstance(message, Release):
-        return None
-    if cell.actor is not None and cell.actor._takes_parcels:
-        return await cell.receive(message)
-    raise Refused(UNSUPPORTED, f"{cell.path} has no Durable fields, so it cannot store the effect of a posted message")
+class Saving(Protocol):
+    """What an inbox needs of the actor's saver."""
+
+    has_stashed: bool
+
+    @property
+    def reminders(self) -> Reminders: ...
+    async def receive(self, inner: Handler, message: Any) -> Any: ...
+    def has_unsaved_changes(self) -> bool: ...
 
 
 class Attempt:
@@ -52,7 +52,7 @@ class Attempt:
 class Inbox:
     """The receiving halves of the channels to the current instance of ``cell``, whose state is under ``key``."""
 
-    def __init__(self, cell: Cell, saver: StateSaver, key: str) -> None:
+    def __init__(self, cell: Cell, saver: Saving, key: str) -> None:
         self._cell = cell
         self._saver = saver
         self._owner = key.split("/")[1] if key.startswith("/") else ""
@@ -162,10 +162,8 @@ class Inbox:
 
     def _report_crash(self, correlation: int, error: Exception) -> None:
         """``Down`` would not tell the sender whether its letter is the cause."""
-        if not isinstance(error, StoreFailed | OutboxFull | Refused):
-            system = self._cell.system
-            text = describe_error(error).encode(errors="replace").decode()
-            system.asks.complete(correlation, OK, system.codec.encode_raw(Receipt(Outcome.CRASHED, text)))
+        if (receipt := describe_crash(error)) is not None:
+            self._cell.system.asks.complete(correlation, OK, self._cell.system.codec.encode_raw(receipt))
 
     # Records
 

@@ -9,10 +9,12 @@ from typing import Any
 
 from actors._core.cell import Cell
 from actors._core.lifecycle import wait_until_done
+from actors.codec import Frame
 from actors.durable.journal import JournalEntry
 from actors.durable.posts import records
 from actors.durable.posts.courier import Channel, Courier
 from actors.durable.posts.records import CHANNEL, DELAYED, ChannelRecord, DelayedRecord, Letter
+from actors.durable.posts.returned import describe_crash
 from actors.durable.read_back import encode_stored_message
 from actors.durable.reminders import RECORD_BYTES, WAKING_TYPE, Reminders
 from actors.durable.schedule import Schedule, ScheduleTimer
@@ -20,7 +22,7 @@ from actors.durable.storage import require_storage
 from actors.durable.wakeups import Wakeup
 from actors.errors import OutboxFull, StoreFailed
 from actors.exit import describe_error
-from actors.message import Ask, Tell, type_name
+from actors.message import Ask, Parcel, Tell, type_name
 from actors.ref import Ref
 
 MAX_UNSENT = 10_000
@@ -196,6 +198,30 @@ class Outbox:
             is_open = channel.name in self._channels
             keep(channel.name, records.wrap_waking(channel.state, channel.due) if is_open else None)
         self._changed.clear()
+
+    def record_crash(self, frame: Frame, error: Exception) -> bool:
+        """The handler of ``frame`` has crashed. Returns whether the unsaved records were replaced by a change to write.
+
+        Couriers end with the instance. The crash of a letter to the actor itself would thus never count, and two actors
+        could crash on each other's letters again and again. The channel to the letter's sender therefore backs off.
+        """
+        codec = self.cell.system.codec
+        if codec.find_message_type(frame) is not Parcel:
+            return False
+        sender = codec.decode_sender(frame[0]) or ""
+        channel = self._routes.get(("", "" if sender == self.cell.path else sender))
+        if channel is None or channel not in self._couriers:
+            return False
+        self._reminders.roll_back()
+        if not (letters := records.group_letters(self._reminders.records).get(channel.id)):
+            return False
+        stored = Channel(channel.id, records.decode_channel(self._reminders.records[channel.name].body), 0.0, letters)
+        parcel = codec.decode(frame)
+        receipt = describe_crash(error) if (parcel.channel, parcel.number) == (channel.id, min(letters)) else None
+        self._changed.clear()
+        Courier(self, stored).handle_failure(receipt or error)
+        self.prepare_save()
+        return True
 
     def follow_save(self, entry: JournalEntry | None) -> None:
         """Send the new letters as soon as ``entry`` is stored."""

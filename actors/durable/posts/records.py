@@ -155,20 +155,22 @@ def list_unsent(records: Records) -> list[Unsent]:
 
 
 def retry_failed(records: Records, message_id: str, now: float) -> dict[str, ReminderRecord | None]:
-    """The changes of ``records`` with which a failed message is sent again. Raises ``LookupError``."""
-    channel, number, state = _require_failed(records, message_id)
-    return {CHANNEL + channel: wrap_waking(replace(state, forced=number), now)}
+    """The changes of ``records`` with which a stuck message is sent again at once. Raises ``LookupError``."""
+    channel, number, state = _require_stuck(records, message_id)
+    forced = number if decode_channel(records[CHANNEL + channel].body).has_failed else 0
+    return {CHANNEL + channel: wrap_waking(replace(state, forced=forced), now)}
 
 
 def discard_failed(records: Records, message_id: str, now: float) -> dict[str, ReminderRecord | None]:
-    """The changes of ``records`` that delete a failed message; None deletes a record. Raises ``LookupError``."""
-    channel, number, state = _require_failed(records, message_id)
+    """The changes of ``records`` that delete a stuck message; None deletes a record. Raises ``LookupError``."""
+    channel, number, state = _require_stuck(records, message_id)
     return {CHANNEL + channel: wrap_waking(replace(state, delivered=number), now), LETTER + message_id: None}
 
 
-def _require_failed(records: Records, message_id: str) -> tuple[str, int, ChannelRecord]:
-    if not any(message.id == message_id and message.has_failed for message in list_unsent(records)):
-        raise LookupError(f"there is no failed message {message_id!r}")
+def _require_stuck(records: Records, message_id: str) -> tuple[str, int, ChannelRecord]:
+    """A message is stuck if it has failed, or waits for another attempt."""
+    if not any(message.id == message_id and message.attempts for message in list_unsent(records)):
+        raise LookupError(f"there is no failed or waiting message {message_id!r}")
     channel, _, number = message_id.partition("/")
     state = decode_channel(records[CHANNEL + channel].body)
     return channel, int(number), ChannelRecord(state.node, state.path, state.delivered, state.owner)

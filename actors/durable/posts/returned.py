@@ -1,4 +1,4 @@
-"""A posted message that its receiver has refused, on its way back to the sender."""
+"""What goes back to the sender of a posted message: the refusal of its receiver, or the news of a crash."""
 
 from typing import TYPE_CHECKING, Any
 
@@ -7,8 +7,9 @@ import msgspec
 from actors.durable.posts.records import Letter
 from actors.encoding.refusals import decode_refusal
 from actors.encoding.supplement import split_record, unwrap
-from actors.errors import Refused
-from actors.message import Tell, find_type, type_name
+from actors.errors import OutboxFull, Refused, StoreFailed
+from actors.exit import describe_error
+from actors.message import Outcome, Receipt, Tell, find_type, type_name
 from actors.ref import Ref
 
 if TYPE_CHECKING:
@@ -49,3 +50,10 @@ def open_letter(system: Runtime, home: str, letter: Letter) -> Any:
     if (cls := find_type(letter.type)) is None:
         raise TypeError(f"the type {letter.type} is not known: import its module")
     return system.codec.get_typed_codec(cls).decode_stored(*split_record(letter.body))
+
+
+def describe_crash(error: Exception) -> Receipt | None:
+    """The answer to a letter whose handler or save has raised ``error``; None if the letter is not the cause."""
+    if isinstance(error, StoreFailed | OutboxFull | Refused):
+        return None
+    return Receipt(Outcome.CRASHED, describe_error(error).encode(errors="replace").decode())

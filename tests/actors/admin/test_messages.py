@@ -115,7 +115,7 @@ async def test_the_messages_flow_again_after_the_failed_one_is_settled(tool, pla
     shown = await tool.show(place, "desks/ann")
     assert shown["erased"] == is_erased
     (failed,), (waiting,) = shown["failed"], shown["unsent"]
-    assert f"these have failed: {failed['id']}" in await tool.fail(command, place, "desks/ann", waiting["id"])
+    assert f"these are stuck: {failed['id']}" in await tool.fail(command, place, "desks/ann", waiting["id"])
     output = await tool(command, place, "desks/ann", failed["id"])
     assert command == "retry" or json.loads(output) == failed
     assert await receive_notes(place, len(notes)) == notes

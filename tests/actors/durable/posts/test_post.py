@@ -15,14 +15,21 @@ from actors import (
     JobRules,
     Jobs,
     Keyed,
+    Mailbox,
     OutboxFull,
     Refused,
     Returned,
     System,
     Tell,
     Unpackable,
+    child,
+    drop_newest,
+    drop_oldest,
+    fail,
+    keep_latest,
     list_jobs,
     migration,
+    wait,
 )
 from actors.durable.posts import courier, outbox
 from actors.durable.posts.records import discard_failed, retry_failed
@@ -427,11 +434,41 @@ async def test_a_message_that_keeps_crashing_is_kept_and_holds_back_later_ones(s
         assert await office.read("b") == expected
 
 
-async def test_only_a_failed_message_can_be_retried_or_discarded(store, office):
-    await office.run("a", lambda desk: desk.context.post(office.system.ref("nobody"), Note("")))
+async def test_a_message_that_waits_for_ever_can_be_discarded_but_not_one_behind_it(store):
+    async with open_office(store) as office:
+        nobody = office.system.ref("nobody")
+        await office.run("a", lambda desk: desk.context.post(nobody, Note("")) or desk.context.post(nobody, Note("")))
+        await asyncio.sleep(60.0)
+    first, second = find_unsent(store, "desks/a")
     for repair in (retry_failed, discard_failed):
         with pytest.raises(LookupError):
-            edit(store, "desks/a", repair, find_unsent(store, "desks/a")[0].id, 0.0)
+            edit(store, "desks/a", repair, second.id, 0.0)
+    edit(store, "desks/a", discard_failed, first.id, 0.0)
+    assert [message.id for message in find_unsent(store, "desks/a")] == [second.id]
+
+
+@pytest.mark.parametrize("action", [crash, lambda desk: desk.context.later(crash_later(desk)), store_an_object])
+@pytest.mark.parametrize("routes", [["aa"], ["ab", "ba"], ["aa", "ab", "bb"]])
+async def test_a_message_fails_also_if_its_crash_ends_a_sender(store, office, action, routes):
+    """SEMANTICS 27.4"""
+    attempts = []
+    ACTIONS["bad"] = lambda desk: attempts.append(1) or action(desk)
+    for name in "ab":
+        ACTIONS[name] = lambda desk: [desk.post(to, "good", "bad") for by, to in routes if by == desk.name] and None
+    await asyncio.gather(*(office.desks.of(name).tell(Run(name)) for name in "ab"))
+    await asyncio.sleep(HOUR)
+    unsent = [message for key in store._states if key.startswith("desks/") for message in find_unsent(store, key)]
+    assert [message.has_failed for message in unsent] == [True] * len(routes)
+    assert len(attempts) <= 2 * courier.MAX_CRASHES * len(routes)
+    assert await office.read("a") + await office.read("b") == ["good"] * len(routes)
+
+
+async def test_no_policy_of_a_mailbox_loses_a_message(store):
+    for policy in (drop_newest, drop_oldest, fail, keep_latest(lambda message: type(message).__name__), wait):
+        async with open_office(MemoryStore(), child(Desk, mailbox=Mailbox(2, policy))) as office:
+            await office.post("a", "b", *"0123456789")
+            await asyncio.sleep(600.0)
+            assert await office.read("b") == list("0123456789")
 
 
 @pytest.mark.parametrize("is_later", [False, True])
