@@ -178,6 +178,8 @@ class StateSaver(Saver):
 
     async def receive_posted(self, message: Postal) -> Any:
         """Takes the place of the actor's handler."""
+        if self._is_erasing:
+            return await self._receive_while_erasing(message)
         if self._inbox is None:
             from actors.durable.posts.inbox import Inbox  # needed only here
 

@@ -14,15 +14,16 @@ from actors.durable.posts import records
 from actors.durable.posts.records import RECEIVED, Letter, ReceivedRecord
 from actors.durable.posts.returned import describe_crash, open_letter
 from actors.durable.reminders import Reminders
-from actors.durable.schedule import Schedule, ScheduleTimer
 from actors.durable.storage import require_storage
 from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import wrap
 from actors.errors import MailboxFull, Refused, find_refusal
 from actors.message import Outcome, Parcel, Postal, Receipt, Release
 
-TICKET_SECONDS = 10.0
-"""How long a ticket is valid. Meanwhile the key is not stopped as idle."""
+TICKET_SECONDS = 600.0
+"""How long a ticket is kept. Its letter may wait in a full mailbox."""
+RETURN_SECONDS = 10.0
+"""How long an idle key waits for the letter with a ticket."""
 UNKNOWN_CHANNEL = ReceivedRecord(0)
 
 
@@ -59,13 +60,16 @@ class Inbox:
         self._home = require_storage(cell.system).home
         self._attempts: dict[str, Attempt] = {}  # by channel
         self._stashed: dict[str, int] = {}  # by channel: the letter that may run again although it has stored changes
-        self._tickets: dict[str, bytes] = {}  # by channel
-        self._expiries = Schedule()
-        self._timer = ScheduleTimer(cell, self._expiries, self._expire_tickets)
+        self._tickets: dict[str, tuple[bytes, float]] = {}  # by channel, with the time of their issue, the oldest first
 
     async def receive(self, message: Postal) -> Any:
         frame = self._cell.frame
         assert frame is not None, "a message is being handled"
+        if isinstance(message, Parcel):
+            if message.channel in self._attempts:
+                return Receipt(Outcome.BUSY)
+            if not self._is_known(message):
+                return self._issue_ticket(message.channel)
         try:
             return await self._saver.receive(self._handle, message)
         except Exception as error:
@@ -103,11 +107,7 @@ class Inbox:
     def _find_obstacle(self, parcel: Parcel) -> Any:
         """The answer to a parcel whose handler must not run, or False."""
         channel, number = parcel.channel, parcel.number
-        if channel in self._attempts:
-            return Receipt(Outcome.BUSY)
         received = self._read(channel)
-        if received is UNKNOWN_CHANNEL and (not parcel.ticket or parcel.ticket != self._tickets.get(channel)):
-            return self._issue_ticket(channel)
         if number > received.number:
             is_next = number == parcel.first or (number == received.number + 1 and not received.is_partial)
             return False if is_next else Receipt(Outcome.BUSY)
@@ -180,7 +180,7 @@ class Inbox:
         self._saver.reminders.keep(
             RECEIVED + parcel.channel, records.wrap_passive(record, self._cell.system.clock.time())
         )
-        self._revoke_ticket(parcel.channel)
+        self._tickets.pop(parcel.channel, None)
 
     def _release(self, release: Release) -> None:
         """A release that comes late leaves the record of a later letter."""
@@ -190,28 +190,30 @@ class Inbox:
 
     # Tickets
 
+    def _is_known(self, parcel: Parcel) -> bool:
+        if parcel.channel in self._tickets:
+            return self._tickets[parcel.channel][0] == parcel.ticket
+        return RECEIVED + parcel.channel in self._saver.reminders.records
+
     def _issue_ticket(self, channel: str) -> Receipt:
         if not self._saver.reminders.has_room():
             return Receipt(
                 Outcome.BUSY, f"the reminders and channels of {self._cell.path} fill their part of its state"
             )
-        if channel not in self._tickets:
-            self._tickets[channel] = os.urandom(8)
-        self._expiries.set(channel, self._cell.system.clock.time() + TICKET_SECONDS)
-        self._timer.update()
-        return Receipt(Outcome.TICKET, self._owner, self._tickets[channel])
+        now = self._cell.system.clock.monotonic()
+        ticket, _ = self._tickets.pop(channel, None) or (os.urandom(8), now)
+        while self._tickets and (oldest := next(iter(self._tickets.items())))[1][1] < now - TICKET_SECONDS:
+            del self._tickets[oldest[0]]
+        self._tickets[channel] = ticket, now
+        self._cell.timers = self._cell.timers or {}
+        self._cell.timers[self] = None
+        return Receipt(Outcome.TICKET, self._owner, ticket)
 
-    def _revoke_ticket(self, channel: str) -> None:
-        if self._tickets.pop(channel, None) is not None:
-            self._expiries.set(channel, None)
-            if not self._tickets:
-                self._timer.update()
+    @property
+    def _counts_as_work(self) -> bool:
+        """The instance has this object as a timer, so that its key is not stopped as idle before a ticket returns."""
+        since = self._cell.system.clock.monotonic() - RETURN_SECONDS
+        return any(issued > since for _, issued in self._tickets.values())
 
-    def _expire_tickets(self) -> None:
-        now = self._cell.system.clock.time()
-        while (channel := self._expiries.pop_due(now)) is not None:
-            if len(self._cell.box):  # The letter with the ticket may be among these messages.
-                self._expiries.set(channel, now + TICKET_SECONDS)
-            else:
-                del self._tickets[channel]
-        self._timer.update()
+    def _expire(self) -> None:
+        self._tickets.clear()

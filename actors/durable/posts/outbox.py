@@ -32,9 +32,9 @@ CHANGE_SHARE = 0.25
 """The part of a store's largest change that the messages may take. Fields, reminders and replies join them."""
 LETTER_BYTES = 4 * RECORD_BYTES
 """What a message counts toward the limit besides its type and body. It may need a channel of its own."""
-LINGER_SECONDS = 1.0
-"""How long an empty channel stays open for further letters."""
-SAVE_SECONDS = 0.02
+LINGER_SECONDS = 2.0
+"""An empty channel stays open for further letters at least this long, and at most twice as long."""
+SAVE_SECONDS = 0.1
 """How long the news of a delivery waits for another save of the actor, which it then joins."""
 SAVE = ""
 """The name of that time in the schedule."""
@@ -304,7 +304,7 @@ class Outbox:
         elif channel.has_stored_letters():
             self._start_courier(channel)
         elif channel.name in self._channels and not channel.letters:
-            self._set_due(channel.name, self._clock.time() + LINGER_SECONDS)
+            self._set_due(channel.name, (self._clock.time() // LINGER_SECONDS + 2) * LINGER_SECONDS)  # with others
 
     def remove(self, channel: Channel) -> None:
         """Forget a released channel."""

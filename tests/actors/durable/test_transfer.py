@@ -61,7 +61,7 @@ def test_a_transfer_completes_once_after_an_outage_of_any_length(outage_days):
             await ask_until_answered(system, "ann", bank.Credit(100))
             first = len(commits)
             await ask_until_answered(system, "ann", rent := bank.Transfer("bob", 30), "rent")
-            await asyncio.sleep(3.0)
+            await asyncio.sleep(5.0)
         survivor = MemoryStore()
         for changes in commits[: first + last_commit]:
             survivor.apply(changes)

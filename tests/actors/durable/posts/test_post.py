@@ -134,7 +134,7 @@ async def test_messages_arrive_in_order_and_leave_no_trace(store, office):
     await office.post("a", "b", *texts[300:])
     await asyncio.sleep(0.5)
     assert await office.read("b") == texts
-    await asyncio.sleep(2.0)
+    await asyncio.sleep(4.0)
     assert list_traces(store) == []
 
 
@@ -266,7 +266,7 @@ async def capture_parcels(store, text):
 
     async with open_office(store, tap=tap) as office:
         await office.post("a", "b", text)
-        await asyncio.sleep(3.0)
+        await asyncio.sleep(5.0)
     assert [type(frame) for frame in frames] == [Parcel, Parcel, Release]
     return frames
 
