@@ -95,6 +95,7 @@ nav:
           - guides/actors.md
           - guides/durable-state.md
           - guides/actor-databases.md
+          - guides/stored-actors.md
           - guides/jobs.md
           - guides/actors-in-services.md
   - Concepts:
@@ -104,7 +105,6 @@ nav:
       - concepts/recovery.md
       - concepts/networking.md
       - concepts/api-server.md
-      - concepts/scheduler.md
       - concepts/store.md
       - concepts/virtual-time.md
       - concepts/security.md
@@ -174,4 +174,3 @@ nav:
           - designs/0002-what-mail-costs.md
           - designs/0003-expressions.md
           - designs/0004-incarnations.md
-          - designs/0005-rejected-optimizations.md
