@@ -14,8 +14,6 @@ import pytest
 
 pytest.importorskip("grpclib")
 
-from grpclib.server import Server
-
 import orchestrator
 from actors import Actor, Backoff, System
 from actors._core.cell import State
@@ -36,6 +34,7 @@ from orchestrator.daemon.joining.node import JoinedNode
 from orchestrator.daemon.restarts import RunControl
 from orchestrator.embedding.https_setup import prepare_pki
 from orchestrator.kubelet.csi.root import KubeletRoot
+from orchestrator.kubelet.devices.grpc_server import DisconnectingServer
 from orchestrator.store.archive.retention import ArchiveRetention
 from tests.csi.driver import DirectoryDriver, fake_mount
 from tests.e2e.containerd import IMAGE as CRI_IMAGE
@@ -173,7 +172,7 @@ async def test_a_task_that_belongs_to_no_actor_is_found():
 async def run_csi_driver(folder):
     root = KubeletRoot(folder)
     (root.real / "plugins_registry").mkdir(parents=True)
-    server = Server([DirectoryDriver(folder / "driver", NODE, mount=fake_mount)])
+    server = DisconnectingServer([DirectoryDriver(folder / "driver", NODE, mount=fake_mount)])
     await server.start(path=str(root.real / "plugins_registry/d.sock"))
     try:
         yield

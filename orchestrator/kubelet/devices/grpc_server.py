@@ -1,10 +1,9 @@
-"""A gRPC server that can stop while clients are connected."""
+"""A gRPC server that can stop while clients connect or are connected."""
 
-from collections.abc import Collection
-from typing import Any
-from weakref import WeakSet
+import asyncio
+import socket
+from typing import cast
 
-from grpclib.protocol import H2Protocol
 from grpclib.server import Server
 
 
@@ -14,17 +13,20 @@ class DisconnectingServer(Server):
     grpclib leaves them open, and ``wait_closed`` waits until each client has disconnected.
     """
 
-    def __init__(self, services: Collection[Any]) -> None:
-        super().__init__(services)
-        self._protocols: WeakSet[H2Protocol] = WeakSet()
-
-    def _protocol_factory(self) -> H2Protocol:
-        protocol = super()._protocol_factory()
-        self._protocols.add(protocol)
-        return protocol
+    async def prepare(self, listener: socket.socket) -> asyncio.Server:
+        """Like ``start``, but the caller begins to serve. A cancelled ``start`` leaves connections that nobody owns."""
+        server = self._server = await self._loop.create_server(
+            self._protocol_factory, sock=listener, start_serving=False
+        )
+        self._server_closed_fut = self._loop.create_future()
+        return server
 
     def close(self) -> None:
+        """asyncio sets up an accepted connection in the next turn, and leaks it if the server is closed by then."""
+        for listener in cast("asyncio.Server", self._server).sockets:
+            self._loop.remove_reader(listener.fileno())
+        self._loop.call_soon(self._close_with_clients)
+
+    def _close_with_clients(self) -> None:
         super().close()
-        for protocol in self._protocols:
-            if hasattr(protocol, "connection"):  # The attribute is set when the connection is made.
-                protocol.connection.close()
+        cast("asyncio.Server", self._server).close_clients()

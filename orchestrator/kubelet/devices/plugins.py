@@ -123,14 +123,10 @@ class DevicePlugins:
     async def _start_grpc_server(self, listener: socket.socket) -> None:
         from orchestrator.kubelet.devices.grpc_server import DisconnectingServer
 
-        server, duplicate = DisconnectingServer([self]), listener.dup()
-        try:
-            await server.start(sock=duplicate)
-        except BaseException:  # If the kubelet stops now, grpclib cannot close the server.
-            asyncio.get_running_loop().remove_reader(duplicate.fileno())
-            duplicate.close()
-            raise
+        server = DisconnectingServer([self])
+        prepared = await server.prepare(listener.dup())
         self._server = server
+        await prepared.start_serving()
 
     def __mapping__(self) -> Mapping[str, Any]:
         """The methods that grpclib serves."""

@@ -52,9 +52,9 @@ class FakeDevicePlugin:
         if socket.exists():
             socket.rename(hidden)
         self._server.close()
+        await self._server.wait_closed()
         if hidden.exists():
             hidden.rename(socket)
-        await self._server.wait_closed()
 
     async def _list_and_watch(self, stream: Any) -> None:
         await stream.recv_message()

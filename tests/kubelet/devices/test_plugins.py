@@ -1,6 +1,8 @@
 """Devices of a plugin: how they are offered, handed out, kept and given back."""
 
 import asyncio
+import gc
+import socket
 import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -68,6 +70,25 @@ async def test_closing_disconnects_a_plugin_that_has_kept_its_connection() -> No
         await reader.read()
         assert reader.at_eof()
         writer.close()
+
+
+@pytest.mark.parametrize("is_first", [True, False])
+async def test_closing_leaks_no_connection_at_any_step_of_its_acceptance(is_first) -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        for turns in range(10):
+            with socket.socket(socket.AF_UNIX) as client:
+                async with start_device_manager(Path(folder)) as devices:
+                    if not is_first:
+                        reader, writer = await asyncio.open_unix_connection(devices.folder / "kubelet.sock")
+                        await reader.read(1)
+                        writer.close()
+                    client.connect(str(devices.folder / "kubelet.sock"))
+                    for _ in range(turns):
+                        await asyncio.sleep(0)
+                await asyncio.sleep(0)
+                with pytest.raises(BrokenPipeError):
+                    client.send(b"x")
+    gc.collect()
 
 
 async def test_a_container_gets_devices_of_its_own_and_keeps_them() -> None:
