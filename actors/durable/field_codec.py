@@ -32,6 +32,7 @@ class FieldCodec:
         self._hidden: dict[str, tuple[bytes, bytes]] = {}  # the written and the known form, at the start
         self._examined: dict[str, Any] = {}  # the object that each field held when it was loaded or last checked
         self._safe_classes: dict[str, set[Any]] = {}  # by field, the placed classes that have passed a check
+        self._all_types = dict(self.types)  # also of the fields that ``detach`` has removed from ``types``
         for name, typed in self.types.items():
             try:
                 typed.get_plain_decoder()
@@ -58,7 +59,7 @@ class FieldCodec:
         self._stored = dict(stored)
         has_new_values = not self.types.keys() <= stored.keys()
         for name in self.types.keys() & stored.keys():
-            value = decode_named(name, self.types[name], unwrap(stored[name]))
+            value = self.decode_value(name, stored[name])
             setattr(self._actor, name, value)
             body = self._checked[name] = self.types[name].encode_wrapped(value)
             if self._has_new_defaults(name, value, body, stored[name]):
@@ -73,6 +74,8 @@ class FieldCodec:
     def _has_new_defaults(self, name: str, value: Any, body: bytes, stored: bytes) -> bool:
         if self.types[name].declared.has_omitted_defaults:
             body = self._add_omitted_defaults(name, value, body)
+        if body == stored:
+            return False
         supplement, stored_supplement = unwrap(body)[1], unwrap(stored)[1]
         if supplement and stored_supplement and list_extra_paths(self._codec, supplement, stored_supplement, name):
             return True  # A model has a new private attribute or excluded field.
@@ -82,13 +85,39 @@ class FieldCodec:
         """Encode the current values, to detect changes or to pass to ``prepare``. Raises ``Unpackable``."""
         return {name: self.encode_value(name, self._read(name)) for name in (self.types if names is None else names)}
 
+    def encode_restored(self) -> EncodedFields:
+        """Like ``encode``, if no code of the application has run since ``restore``."""
+        return {name: self._checked.get(name) or self.encode_value(name, self._read(name)) for name in self.types}
+
     def _read(self, name: str) -> Any:
         value = getattr(self._actor, name)
-        return value._data if type(value) is LargeDict else value
+        return dict(value) if type(value) is LargeDict else value
+
+    def detach(self, name: str, stand_in: bytes) -> None:
+        """Leave a field to the caller. From now on it counts as unknown to the class, and as stored as ``stand_in``."""
+        if name in self._hidden and (written := self.hide_undeclared_defaults().get(name)) is not None:
+            self._hidden[name] = written, b""
+        else:
+            self.reveal_defaults(name)
+        for table in (self.types, self._checked, self._examined):
+            table.pop(name, None)
+        self._stored[name] = stand_in
+
+    def has_hidden_defaults(self, name: str) -> bool:
+        """Whether a detached field has defaults that a start of another class has added."""
+        return name in self._hidden
+
+    def reveal_defaults(self, name: str) -> None:
+        """Let the defaults in a field count as data."""
+        self._hidden.pop(name, None)
+
+    def decode_value(self, name: str, body: bytes) -> Any:
+        """Decode a stored value of the type of a field. Raises ``ValueError`` for a misfit."""
+        return decode_named(name, self._all_types[name], unwrap(body))
 
     def encode_value(self, name: str, value: Any) -> bytes:
         """Encode a value of the type of a field. Raises ``Unpackable``."""
-        typed = self.types[name]
+        typed = self._all_types[name]
         try:
             return typed.encode_wrapped(value) if typed.needs_supplement else self._codec.encode_raw(value)
         except Exception as error:
@@ -133,13 +162,9 @@ class FieldCodec:
         """The stored form of a field as of the last ``prepare``, and the part of it that the class knows."""
         return self._stored.get(name, b""), self._checked.get(name, b"")
 
-    def set_versions(self, name: str, stored: bytes, known: bytes) -> None:
-        """Record the stored form of a field, and the encoding of the value that this form decodes to."""
-        self._stored[name], self._checked[name] = stored, known
-
     def prepare_value(self, name: str, value: Any, body: bytes, earlier: tuple[bytes, bytes] | None) -> bytes:
         """The stored form of a value, with the unknown data of its ``earlier`` versions. Raises ``Unpackable``."""
-        typed = self.types[name]
+        typed = self._all_types[name]
         try:
             check_read_back(self._codec, typed, value, *unwrap(body))
         except ValueError as error:
@@ -162,7 +187,7 @@ class FieldCodec:
         return {name: body for name, body in fields.items() if body != unwrap(self._stored[name])[0]}
 
     def _add_omitted_defaults(self, name: str, value: Any, body: bytes) -> bytes:
-        typed, (plain, supplement) = self.types[name], unwrap(body)
+        typed, (plain, supplement) = self._all_types[name], unwrap(body)
         data = self._codec.decode_value(plain)
         add_omitted_defaults(value, data)
         with suppress(ValueError, TypeError):

@@ -14,6 +14,8 @@ from actors.log import log
 NOTIFICATIONS_PER_TURN = 256
 """How many actors are notified of a commit, or get their state, before the event loop runs other callbacks."""
 UNUSED_KEY = "//unused"
+THREAD_BYTES = 256 << 10
+"""From this size on, work on a whole state may take longer than the event loop should wait."""
 
 CommitCallback = Callable[[StoreFailed | None], object]
 """Called when a change is stored, or with the reason why it is not."""
@@ -81,6 +83,9 @@ class Journal:
         """The name of a system on a shared store that looks random, until something is found under that name."""
         self.lease = 1
         """The number of the lease in a shared store. States loaded under an earlier one are not saved any more."""
+        self.keep_lease: Callable[[], None] = lambda: None
+        """To be called at each step of work that holds the event loop, and that the library cannot interrupt."""
+        self._thread_turns = {False: asyncio.Lock(), True: asyncio.Lock()}
 
     async def open(self) -> None:
         """Open the store. Raises ``StoreFailed``."""
@@ -106,6 +111,17 @@ class Journal:
         if self._loader is None or self._loader.done():
             self._loader = self._loops.start("loads", self._run_pending_loads, "load the state of actors")
         return await asyncio.shield(self._loads[key])
+
+    async def compute[T](self, size: int, function: Callable[[], T], *, is_slow: bool = False) -> T:
+        """Call ``function``, in a thread if it works on a state of a large ``size``, so that the lease is renewed.
+
+        Each such thread competes with the event loop for the interpreter, so they take turns. Functions that may take
+        many seconds have their own queue.
+        """
+        if size < THREAD_BYTES or hasattr(asyncio.get_running_loop(), "wall_time"):  # Virtual time has no threads.
+            return function()
+        async with self._thread_turns[is_slow]:
+            return await asyncio.to_thread(function)
 
     async def _check_name(self, key: str) -> None:
         """Refuse a key that belongs to this system, if the next run would probably look for it under another name."""

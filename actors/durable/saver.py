@@ -8,6 +8,7 @@ import asyncio
 import math
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from actors._core.asks import OK
@@ -54,6 +55,7 @@ class StateSaver(Saver):
         self._storage, self._journal = storage, storage.journal
         self._lease = self._journal.lease
         self._state = _choose_state_class(fields)(cell, self._key, actor, fields, self._create_reminders)
+        self._is_large = bool(fields.large)
         self._mark: WakeupMark | None = None  # created on first use
         self._replies: Replies | None = None  # only if there are asks with IDs
         self._handling = False  # whether ``start`` or a handler runs, whose changes may be incomplete
@@ -100,9 +102,10 @@ class StateSaver(Saver):
         self._handling = True
         try:
             if stored.events and any(event.startswith(REPLY_EVENT_PREFIXES) for event in stored.events):
-                self._state.restore(self.require_replies().restore(stored))
+                restore = partial(self.require_replies().restore, stored)
+                await self._state.restore(await self._journal.compute(sum(map(len, stored.events)), restore))
             else:
-                self._state.restore(stored)
+                await self._state.restore(stored)
         except Exception as error:
             if stored.state is None and not stored.events:
                 raise
@@ -171,6 +174,10 @@ class StateSaver(Saver):
             change = self._add_replies(self._replies, change)
         return self._journal.find_pending_entry(self._key) if change is None else self._write_change(change)
 
+    async def _prepare_save(self) -> None:
+        if not (self._saving_disabled or self._erase_pending or self._erased):
+            await self._state.prepare_save(self._replies)
+
     def _add_replies(self, replies: Replies, change: Change | None) -> Change:
         replies.remove_expired(self._cell.system.clock.time(), getattr(self._cell.actor, "keep_replies_seconds", None))
         if replies.needs_snapshot() and (change is None or change.state is None):
@@ -206,6 +213,8 @@ class StateSaver(Saver):
 
     async def commit(self) -> None:
         """Save, and wait until everything is stored. Raises ``StoreFailed``."""
+        if self._is_large:
+            await self._prepare_save()
         if self._erase_pending:
             await self._require_erasure().find_remains(LISTING_SECONDS)
         entry = self.save()
@@ -301,6 +310,8 @@ class StateSaver(Saver):
             if result.__class__ is Later and result.to is None:
                 return self._defer_reply(result, delivery, frame)
             self._finish_delivery(delivery, frame)
+            if self._is_large:
+                await self._prepare_save()
             if self._erase_pending:
                 await self._require_erasure().find_remains(LISTING_SECONDS)
             return await self._save_and_reply(frame, result)

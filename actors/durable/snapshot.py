@@ -69,11 +69,11 @@ _decode_notes = msgspec.msgpack.Decoder(tuple[int, Notes]).decode
 def decode_snapshot(data: bytes) -> Snapshot:
     decoded = _decode_entries(data)
     number, raw_entries = decoded if isinstance(decoded, tuple) else (0, decoded)
-    entries = {name: bytes(raw) for name, raw in raw_entries.items()}
-    snapshot = Snapshot(number=number, reminders=entries.pop(REMINDERS, b""))
+    entries: dict[str, Any] = raw_entries  # A large field is copied only once.
+    snapshot = Snapshot(number=number, reminders=bytes(entries.pop(REMINDERS, b"")))
     for name, plain in entries.items():
         if not name.startswith(KEY):
-            snapshot.fields[name] = wrap(plain, entries.get(f"{KEY}/{name}", b""))
+            snapshot.fields[name] = bytes(wrap(plain, entries.get(f"{KEY}/{name}", b"")))
     if NOTES in entries:
         checksum, notes = _decode_notes(entries[NOTES])
         if checksum == _compute_checksum(snapshot.fields):  # The first releases keep the notes when they change fields.
@@ -92,7 +92,8 @@ def encode_snapshot(snapshot: Snapshot, max_bytes: float = math.inf) -> bytes:
     """The result is larger than ``max_bytes`` only if it does not fit with compressed notes either."""
     entries: dict[str, object] = {}
     for name, body in snapshot.fields.items():
-        plain, supplement = unwrap(body)
+        view: Any = memoryview(body)  # A large field is copied only once.
+        plain, supplement = unwrap(view)
         entries[name] = msgspec.Raw(plain)
         if supplement:
             entries[f"{KEY}/{name}"] = msgspec.Raw(supplement)

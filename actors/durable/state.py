@@ -7,7 +7,7 @@ that an actor with many reminders or entries need not rewrite all of them for ea
 import inspect
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -25,6 +25,9 @@ from actors.encoding.declared import describe_redefinition
 from actors.encoding.supplement import split_any
 from actors.errors import Unpackable
 from actors.log import log, warn_once
+
+if TYPE_CHECKING:
+    from actors.durable.replies import Replies
 
 MIN_EVENT_BYTES = 64 << 10
 """Events are replaced by a snapshot when they take more than the last snapshot, but not before this size.
@@ -50,6 +53,41 @@ _decode_reminders = msgspec.msgpack.Decoder(dict[str, ReminderRecord | None]).de
 _encode = msgspec.msgpack.encode
 
 
+class Contents(msgspec.Struct):
+    """A stored state, whose events are sorted by their kinds."""
+
+    snapshot: Snapshot
+    reminders: dict[str, ReminderRecord | None]
+    events: list[Event]
+    """Of the application."""
+    changes: list[msgspec.Raw]
+    """The bodies of the events ``//changes`` that apply to ``snapshot``."""
+    is_new: bool
+    snapshot_bytes: int
+    event_count: int
+    event_bytes: int
+
+
+def read_contents(stored: Stored) -> Contents:
+    """Raises ``msgspec.MsgspecError``."""
+    snapshot = Snapshot() if stored.state is None else decode_snapshot(stored.state)
+    reminders = _decode_reminders(snapshot.reminders) if snapshot.reminders else {}
+    events: list[Event] = []
+    changes: list[msgspec.Raw] = []
+    for name, raw in map(_decode_event, stored.events):
+        if name == CHANGES:
+            changes.append(raw)
+        elif name == REMINDERS:
+            reminders |= _decode_reminders(raw)
+        elif name == FIELDS:
+            snapshot, changes = decode_snapshot(bytes(raw)), []
+        else:
+            events.append(Event(name, bytes(raw)))
+    is_new = stored.state is None and not stored.events
+    sizes = len(stored.state or b""), len(stored.events), sum(map(len, stored.events))
+    return Contents(snapshot, reminders, events, changes, is_new, *sizes)
+
+
 class ActorState:
     """The state of ``actor``, which is stored under ``key``."""
 
@@ -57,7 +95,8 @@ class ActorState:
         self, cell: Cell, key: str, actor: Any, fields: DurableFields, create_reminders: Callable[[], Reminders]
     ) -> None:
         self._codec = cell.system.codec
-        self._max_change_bytes = require_storage(cell.system).journal.max_change_bytes
+        self._journal = require_storage(cell.system).journal
+        self._max_change_bytes = self._journal.max_change_bytes
         self._key = key
         self._actor = actor
         self._fields = fields
@@ -71,7 +110,6 @@ class ActorState:
         self._snapshot_bytes = 0
         self._generated_fields: list[str] = []  # of a new actor: those whose initial value may not be constant
         self._has_stored_events = False  # of the application, at the start
-        self._has_notes = False  # at the start
         self._loaded = Loaded()
         self._initial_snapshot: bytes | None = None  # of a new actor with events, until it is stored with the first
 
@@ -83,39 +121,31 @@ class ActorState:
 
     # Loading
 
-    def restore(self, stored: Stored) -> None:
+    async def restore(self, stored: Stored) -> None:
         """Set the fields and reminders from ``stored``. Raises any exception of decoding, migration and ``apply``."""
-        snapshot = Snapshot() if stored.state is None else decode_snapshot(stored.state)
-        reminders = _decode_reminders(snapshot.reminders) if snapshot.reminders else {}
-        events: list[Event] = []
-        changes: list[msgspec.Raw] = []
-        for name, raw in map(_decode_event, stored.events):
-            if name == REMINDERS:
-                reminders |= _decode_reminders(raw)
-            elif name == FIELDS:
-                snapshot, changes = decode_snapshot(bytes(raw)), []
-            elif name == CHANGES:
-                changes.append(raw)
-            else:
-                events.append(Event(name, bytes(raw)))
-        if changes:
+        contents = read_contents(stored)
+        self._load_fields(contents)
+        self._finish_restore(contents)
+
+    def _load_fields(self, contents: Contents) -> None:
+        if contents.changes:
             from actors.durable.large.changes import apply_changes  # needed only here
 
-            apply_changes(snapshot, changes)
-        self._has_notes = snapshot.notes is not None
-        if stored.state is None and not stored.events:
+            apply_changes(contents.snapshot, contents.changes)
+        if contents.is_new:
             self._prepare_new_state()
         else:
-            loader = Loader(self._codec, self._actor, self._fields, self._field_codec, events)
-            self._loaded, self._has_stored_events = loader.load(snapshot), bool(events)
+            loader = Loader(self._codec, self._actor, self._fields, self._field_codec, contents.events)
+            self._loaded, self._has_stored_events = loader.load(contents.snapshot), bool(contents.events)
             self._generated_fields = []
-        self._event_count, self._event_bytes = len(stored.events), sum(map(len, stored.events))
-        self._snapshot_bytes = len(stored.state or b"")
-        self._expected_fields = self._field_codec.encode()
-        # A further reference to the dict of a ``LargeDict`` would count as one of the application.
-        self._field_codec.trust_values(self._fields.types.keys() - self._fields.large)
-        if any(reminders.values()):
-            self.require_reminders().restore({name: record for name, record in reminders.items() if record})
+        self._expected_fields = self._field_codec.encode() if contents.events else self._field_codec.encode_restored()
+        self._field_codec.trust_values(self._field_codec.types)
+
+    def _finish_restore(self, contents: Contents) -> None:
+        self._event_count, self._event_bytes = contents.event_count, contents.event_bytes
+        self._snapshot_bytes = contents.snapshot_bytes
+        if reminders := {name: record for name, record in contents.reminders.items() if record}:
+            self.require_reminders().restore(reminders)
 
     def set_defaults(self) -> None:
         """Give each field that the constructor has not set its default. Raises ``TypeError``."""
@@ -133,9 +163,15 @@ class ActorState:
     def check_fields(self) -> None:
         """Raise ``Unpackable`` if the fields could not be stored. Fields that stored events have built are exempt."""
         if self._fields.events is None or not self._event_count:
-            self._field_codec.prepare(self._field_codec.encode())
+            self._field_codec.prepare(self._encode_after_start())
+
+    def _encode_after_start(self) -> EncodedFields:
+        return self._field_codec.encode() if self._actor._overrides_hook("start") else self._expected_fields
 
     # Saving
+
+    async def prepare_save(self, replies: Replies | None) -> None:
+        """Do the slow part of the next ``collect_change``, or ``collect_snapshot``, without holding the event loop."""
 
     def record(self, event: Any) -> None:
         """Apply ``event`` and include it in the next change. Raises ``TypeError`` and ``Unpackable``."""

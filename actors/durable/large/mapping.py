@@ -3,10 +3,8 @@
 from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView, Mapping, MutableMapping, ValuesView
 from typing import Any, Self
 
+from actors.durable.large.entries import Entry
 from actors.encoding.custom_types import SCALAR_TYPES
-
-CHANGED = b""
-"""Differs from the encoding of every entry."""
 
 
 class LargeDict[K, V](MutableMapping[K, V]):
@@ -14,38 +12,49 @@ class LargeDict[K, V](MutableMapping[K, V]):
 
     It keeps its entries in memory and in order, as a ``dict`` does. A message pays only for the entries that it reads
     or changes, and may change a value in place. To send all entries, write ``dict(self.ledger)``.
+
+    A value is decoded when it is first read. ``len``, ``in`` and a loop over the keys read no value, and
+    ``islice(reversed(self.ledger.values()), 20)`` reads only the newest 20. Reading a value that the class cannot
+    decode raises ``StateUnreadable``. That entry stays stored until it is deleted with ``del`` or assigned a new value.
     """
 
-    __slots__ = ("_data", "_encode_entry", "_key_type", "_keys", "_removed", "_watched")
+    __slots__ = ("_data", "_decode", "_is_field", "_key_type", "_keys", "_removed", "_watched")
     _is_large_dict = True  # Programs without one need not import this module.
 
     def __init__(self, entries: Mapping[K, V] | Iterable[tuple[K, V]] = (), /) -> None:
-        self._data = dict(entries)
+        self._data: dict[K, Any] = dict(entries)  # has an ``Entry`` in place of each value that was never read
+        self._decode: Callable[[K, Entry], V]
+        self._is_field = False  # whether a durable field follows the changes
         self._key_type: type | None = None  # set if equal keys of the field's key type have the same encoding
         self._keys: dict[K, K] | None = None  # created for the first key of another type
-        self._watched: dict[K, bytes] = {}  # the entries that may change, as they were last stored
+        self._watched: dict[K, bool] = {}  # the entries that may have changed; True if assigned without being read
         self._removed: list[K] = []
-        self._encode_entry: Callable[[K, V], bytes] | None = None  # None unless the mapping is a durable field
 
     def __getitem__(self, key: K) -> V:
-        value = self._data[key]
-        if type(value) not in SCALAR_TYPES and self._encode_entry is not None and key not in self._watched:
-            key = self._find_stored_key(key)
-            self._watched[key] = self._encode_entry(key, value)
+        value: V = self._data[key]
+        if type(value) is Entry:
+            value = self._data[key] = self._decode(key, value)
+        if type(value) not in SCALAR_TYPES and self._is_field and key not in self._watched:
+            self._watched[self._find_stored_key(key)] = False
         return value
 
     def __setitem__(self, key: K, value: V) -> None:
         self._data[key] = value
-        if self._encode_entry is not None:
-            self._watched.setdefault(self._find_stored_key(key), CHANGED)
+        if self._is_field:
+            self._watched.setdefault(self._find_stored_key(key), True)
 
     def __delitem__(self, key: K) -> None:
-        if self._encode_entry is not None and key in self._data:
+        del self._data[key]
+        if self._is_field:
             self._watched.pop(key, None)
-            self._removed.append(self._find_stored_key(key))
+            self._removed.append(key)
             if self._keys is not None:
                 del self._keys[key]
-        del self._data[key]
+
+    def _decode_all(self) -> None:
+        for key, value in self._data.items():
+            if type(value) is Entry:
+                self._data[key] = self._decode(key, value)
 
     def _find_stored_key(self, key: K) -> K:
         """The key of the entry that ``key`` finds. An equal key, such as 1.0 for 1, can have another encoding."""
@@ -68,7 +77,7 @@ class LargeDict[K, V](MutableMapping[K, V]):
         return len(self._data)
 
     def __repr__(self) -> str:
-        return f"LargeDict({self._data!r})"
+        return f"LargeDict({dict(self)!r})"
 
     def __reduce__(self) -> tuple[Any, ...]:
         return LargeDict, (dict(self),)
@@ -100,8 +109,12 @@ class LargeDict[K, V](MutableMapping[K, V]):
         """Remove and return the newest entry."""
         key, value = self._data.popitem()
         self._data[key] = value
-        del self[key]
-        return key, value
+        return key, self.pop(key)
+
+    def clear(self) -> None:
+        """Remove all entries without reading them."""
+        for key in list(self._data):
+            del self[key]
 
 
 class _Values[V](ValuesView[V]):

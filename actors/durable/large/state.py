@@ -1,189 +1,235 @@
-"""The state of an actor with a ``LargeDict``. A save appends what has changed, instead of writing all fields."""
+"""The state of an actor with a ``LargeDict``. A save appends what has changed, instead of writing all fields.
 
+A start leaves the entries encoded if the last stored change has the signature of its class. Otherwise it loads each
+mapping as a ``dict``, which migrates and checks all entries, and adds the defaults that they lack.
+"""
+
+from collections.abc import Callable, Collection
+from contextlib import suppress
 from functools import partial
-from typing import Any, get_args
-from uuid import UUID
+from typing import TYPE_CHECKING, Any, get_args
 
 import msgspec
 
-from actors.durable.large.changes import Changes, EntryChanges, join_entries, split_entries
-from actors.durable.large.mapping import LargeDict
-from actors.durable.large.references import is_exposed, is_shared
+from actors._core.cell import Cell
+from actors.durable.field_codec import decode_named
+from actors.durable.fields import DurableFields
+from actors.durable.journal import THREAD_BYTES
+from actors.durable.large.changes import Changes, EntryChanges, decode_changes, merge_changes
+from actors.durable.large.entries import Entry, join_entries, join_keys, split_entries
+from actors.durable.large.field import EntryCodec, LargeField
+from actors.durable.large.signature import compute_signature
 from actors.durable.migrations.loading import Loaded
-from actors.durable.snapshot import EncodedFields
-from actors.durable.state import CHANGES, MIN_EVENT_BYTES, ActorState
+from actors.durable.reminders import Reminders
+from actors.durable.snapshot import EncodedFields, Snapshot
+from actors.durable.state import CHANGES, MIN_EVENT_BYTES, ActorState, Contents, read_contents
 from actors.durable.store import Change, Stored
 from actors.encoding.supplement import unwrap
 from actors.errors import Unpackable
 
-PLAIN_KEYS = (str, int, bytes, UUID)
-"""Equal keys of these types have the same encoding."""
-MAX_APPENDED_ENTRIES = 64
-"""If a message changes more entries, and a quarter of all, a snapshot is cheaper."""
+if TYPE_CHECKING:
+    from actors.durable.replies import Replies
 
-Versions = dict[bytes, tuple[bytes, bytes]]
-"""The stored and the known form of each entry that has data which the class does not know, by its encoded key."""
+STAND_IN = b"\x80"
+"""An empty map, which takes the place of a mapping in a snapshot until that snapshot is encoded."""
+
+Tables = dict[str, dict[Any, Entry]]
+"""The stored entries of each mapping, by their decoded keys."""
 
 
 class LargeState(ActorState):
-    """Loading, migrations and snapshots see each mapping as a ``dict``. Recorded events are stored as their effects."""
+    """Recorded events are stored as their effects."""
 
-    def restore(self, stored: Stored) -> None:
-        super().restore(stored)
-        self._needs_snapshot = stored.state is None or self._has_stored_events or self._has_notes
+    def __init__(
+        self, cell: Cell, key: str, actor: Any, fields: DurableFields, create_reminders: Callable[[], Reminders]
+    ) -> None:
+        super().__init__(cell, key, actor, fields, create_reminders)
+        self._path = cell.path
+        self._signature = compute_signature({name: fields.types[name] for name in fields.large})
+        self._large: dict[str, LargeField] = {}
+        self._owes_signature = False  # whether even a read stores it, to spare the next start a long check
+
+    # Loading
+
+    async def restore(self, stored: Stored) -> None:
+        size = len(stored.state or b"") + sum(map(len, stored.events))
+        contents, tables = await self._journal.compute(size, partial(self._read, stored))
+        if tables is not None:
+            self._load_encoded(contents, tables)
+        elif contents.events:  # They are from a time without a ``LargeDict``, and ``apply`` may need the event loop.
+            self._load_decoded(contents)
+        else:
+            await self._journal.compute(size, partial(self._load_decoded, contents), is_slow=True)
+            self._owes_signature = size >= THREAD_BYTES and self._loaded == Loaded() and self._may_sign()
+        self._needs_snapshot |= stored.state is None or self._has_stored_events or contents.snapshot.notes is not None
         self._needs_snapshot |= self._loaded != Loaded()  # Changes cannot build on what only the start has added.
-        self._other_names = [name for name in self._fields.types if name not in self._fields.large]
-        self._mappings: dict[str, LargeDict[Any, Any]] = {}
-        self._loose: set[str] = set()  # the mappings that are made of a dict which the application may still have
-        self._versions: dict[str, Versions | None] = {}
-        self._has_failed = False  # whether the last save has raised, after it had forgotten what has changed
-        self._adopt_mappings(self._fields.large, are_unused=stored.state is not None and not self._has_stored_events)
+        self._finish_restore(contents)
+
+    def _read(self, stored: Stored) -> tuple[Contents, Tables | None]:
+        """Also returns the entries, if they can stay encoded."""
+        contents = read_contents(stored)
+        snapshot, changes = contents.snapshot, contents.changes
+        is_signed = bool(changes) and decode_changes(changes[-1]).signature == self._signature
+        has_two_forms = snapshot.notes is not None and bool(snapshot.notes.original)
+        if not is_signed or contents.events or has_two_forms or snapshot.number != self._fields.number:
+            return contents, None
+        mappings, contents.changes = merge_changes(snapshot, changes), []
+        tables = self._index_mappings(snapshot, mappings)
+        for name in tables or ():
+            mappings.pop(name, None)
+            snapshot.fields[name] = STAND_IN
+        snapshot.fields |= {name: join_entries(entries) for name, entries in mappings.items()}
+        return contents, tables
+
+    def _index_mappings(self, snapshot: Snapshot, changed: dict[str, Collection[Entry]]) -> Tables | None:
+        """None if a mapping is missing, as after an edit of the store, or if two of its keys are equal."""
+        tables = {}
+        for name in self._fields.large:
+            if name not in snapshot.fields:
+                return None
+            entries = changed[name] if name in changed else split_entries(snapshot.fields[name])
+            key_type: Any = get_args(self._fields.types[name])[0]
+            typed = self._codec.get_typed_codec(dict[key_type, None], self._field_codec.types[name].subject)
+            body = join_keys(entries, with_supplement=typed.needs_supplement)
+            keys = decode_named(name, typed, unwrap(body))
+            if len(keys) != len(entries):
+                return None
+            tables[name] = dict(zip(keys, entries, strict=True))
+        return tables
+
+    def _load_encoded(self, contents: Contents, tables: Tables) -> None:
+        for name, entries in tables.items():
+            self._add_field(name, entries).set_encoded()
+        self._load_fields(contents)
+        for name in tables:
+            self._field_codec.reveal_defaults(name)  # A signed state has none that this class does not declare.
+
+    def _load_decoded(self, contents: Contents) -> None:
+        self._load_fields(contents)
+        is_unused = not (contents.is_new or contents.events)
+        for name in self._fields.large:
+            try:
+                self._field_codec.prepare({name: self._expected_fields[name]})
+            except Unpackable:  # ``start`` may still replace the value, and the first save reports it otherwise.
+                self._add_field(name, {})
+            else:
+                entries = self._index_decoded(name)
+                self._add_field(name, entries).adopt_stored(is_unused=is_unused and name in contents.snapshot.fields)
+            del self._expected_fields[name]
+
+    def _index_decoded(self, name: str) -> dict[Any, Entry]:
+        keys, (stored, known) = getattr(self._actor, name), self._field_codec.get_versions(name)
+        if len(entries := split_entries(stored)) != len(keys):  # Two stored keys are equal for this class.
+            entries, self._needs_snapshot = split_entries(known), True
+        return dict(zip(keys, entries, strict=True))
+
+    def _add_field(self, name: str, entries: dict[Any, Entry]) -> LargeField:
+        self._field_codec.detach(name, STAND_IN)
+        codec = EntryCodec(self._field_codec, name, self._path, self._journal.keep_lease)
+        self._large[name] = LargeField(self._actor, name, self._fields.types[name], codec, entries)
+        return self._large[name]
 
     def check_fields(self) -> None:
-        names = self._other_names if self._snapshot_bytes else None  # The first save checks a changed mapping.
-        self._field_codec.prepare(self._field_codec.encode(names))
+        self._field_codec.prepare(self._encode_after_start())
+        if not self._snapshot_bytes:  # Otherwise the first save checks a changed mapping.
+            self._examine()
+
+    # Finding changes
 
     def _apply_event(self, event: Any, stored: bytes) -> None:
         self._actor.apply(event)
 
     def _have_fields_changed(self) -> bool:
-        if self._is_replaced() or self._list_changed_fields():
-            return True
-        return any(mapping._removed or self._list_changed_entries(name) for name, mapping in self._mappings.items())
-
-    def collect_change(self) -> Change | None:
-        is_replaced, fields = self._is_replaced(), self._list_changed_fields()
-        unchanged = {name: self._expected_fields[name] for name in self._other_names if name not in fields}
-        self._field_codec.check_classes(unchanged, only_assigned=True)
-        self._has_failed = True
-        change = self._collect_entries(fields, is_replaced=is_replaced)
-        self._has_failed = False
-        return change
-
-    def _collect_entries(self, fields: EncodedFields, *, is_replaced: bool) -> Change | None:
-        self._adopt_mappings(self._fields.large if is_replaced else list(self._loose))
-        entries = {name: self._list_changed_entries(name) for name in self._mappings}
-        removed = {name: mapping._removed for name, mapping in self._mappings.items()}
-        changed = [name for name in entries if entries[name] or removed[name]]
-        for name, mapping in self._mappings.items():
-            watched = mapping._watched | entries[name]
-            mapping._watched = {key: body for key, body in watched.items() if is_exposed(mapping._data, key)}
-            mapping._removed = []
-            if removed[name] and (versions := self._get_versions(name)):
-                for key in removed[name]:
-                    versions.pop(self._codec.encode_raw(key), None)
-        if not (is_replaced or fields or changed or (self.reminders and self.reminders.unsaved)):
-            snapshot = self._loaded.before_reply
-            return None if snapshot is None else self._collect_start_change(snapshot)
-        if (
-            is_replaced
-            or self._needs_snapshot
-            or any(self._needs_rewrite(name, len(entries[name])) for name in changed)
-        ):
-            return self.collect_snapshot()
-        self._expected_fields |= fields
-        stored_fields = self._field_codec.prepare(fields)
-        changes = Changes(
-            {name: stored_fields[name] for name in fields},
-            {name: self._encode_changes(name, removed[name], entries[name]) for name in changed},
-        )
-        change = self.collect_reminder_change([msgspec.msgpack.encode((CHANGES, changes))] if fields or changed else [])
-        # A snapshot is also due before the state could outgrow one change of the store, which then refuses it.
-        limit = min(max(MIN_EVENT_BYTES, self._snapshot_bytes), self._max_change_bytes - self._snapshot_bytes)
-        return self.collect_snapshot() if self._event_bytes > limit else change
-
-    def collect_snapshot(self) -> Change:
-        """The unknown data of each entry is that of its last change, not that of the last snapshot."""
-        for name, versions in self._versions.items():
-            if versions is not None and len(set(self._field_codec.get_versions(name))) > 1:
-                self._field_codec.set_versions(name, *_join_versions(versions))
-        self._versions.clear()
-        return super().collect_snapshot()
-
-    # Finding changes
-
-    def _is_replaced(self) -> bool:
-        """Whether a mapping has changed in a way that its entries do not show."""
-        if self._has_failed or any(getattr(self._actor, name) is not known for name, known in self._mappings.items()):
-            return True
-        return any(self._field_codec.encode([name])[name] != self._expected_fields[name] for name in self._loose)
+        return bool(self._examine() or self._list_changed_fields())
 
     def _list_changed_fields(self) -> EncodedFields:
-        fields = self._field_codec.encode(self._other_names)
+        fields = self._field_codec.encode()
         return {name: body for name, body in fields.items() if body != self._expected_fields[name]}
 
-    def _list_changed_entries(self, name: str) -> dict[Any, bytes]:
-        mapping = self._mappings[name]
-        current = {key: self._encode_entry(name, key, mapping._data[key]) for key in mapping._watched}
-        return {key: body for key, body in current.items() if body != mapping._watched[key]}
+    def _adopt_mappings(self) -> None:
+        for field in self._large.values():  # All come first, because two fields may have swapped their mappings.
+            field.release()
+        for field in self._large.values():
+            field.adopt()
 
-    def _encode_entry(self, name: str, key: Any, value: Any) -> bytes:
-        return self._field_codec.encode_value(name, {key: value})
+    def _examine(self) -> list[str]:
+        """The names of the mappings that have unsaved changes. Raises ``Unpackable``."""
+        self._adopt_mappings()
+        for field in self._large.values():
+            field.examine()
+        return [name for name, field in self._large.items() if field.has_changes()]
 
-    def _adopt_mappings(self, names: list[str], *, are_unused: bool = False) -> None:
-        """Follow the mappings that the fields hold now. With ``are_unused``, nothing else refers to their values."""
-        for name in self._mappings.keys() & names:
-            self._mappings[name]._encode_entry = None
-            self._loose.discard(name)
-        for name in names:
-            mapping = self._mappings[name] = self._require_mapping(name)
-            data, key_types = mapping._data, get_args(self._fields.types[name])[:1]
-            mapping._key_type, mapping._keys = key_types[0] if key_types and key_types[0] in PLAIN_KEYS else None, None
-            mapping._encode_entry, mapping._removed = partial(self._encode_entry, name), []
-            exposed = () if are_unused else filter(partial(is_exposed, data), data)
-            mapping._watched = {key: self._encode_entry(name, key, data[key]) for key in exposed}
-            del data, exposed
-            if is_shared(mapping, "_data"):
-                self._loose.add(name)
+    # Saving
 
-    def _require_mapping(self, name: str) -> LargeDict[Any, Any]:
-        mapping = getattr(self._actor, name)
-        if type(mapping) is dict:  # A subclass could add entries unnoticed, as a ``defaultdict`` does.
-            data, mapping = mapping, LargeDict()
-            mapping._data = data
-            setattr(self._actor, name, mapping)
-        if not isinstance(mapping, LargeDict) or mapping._encode_entry is not None:
-            cause = f"expected a plain dict, or a LargeDict that no other field holds, found a {type(mapping).__name__}"
-            raise Unpackable(type(self._actor).__qualname__, name, cause)
-        return mapping
+    async def prepare_save(self, replies: Replies | None) -> None:
+        fields, size = self._large.values(), self._snapshot_bytes + self._event_bytes
+        if size < THREAD_BYTES and not any(field.is_busy() for field in fields):
+            return
+        with suppress(Unpackable):  # The save reports it.
+            self._adopt_mappings()
+            for field in fields:
+                await field.examine_in_turns()
+            added = sum(field.measure_changes() for field in fields)
+            if size + added >= THREAD_BYTES and self._is_snapshot_near(added, replies):
+                for field in fields:
+                    await self._journal.compute(size + added, field.prepare_join())
 
-    # Encoding changes
+    def _is_snapshot_near(self, added_bytes: int, replies: Replies | None) -> bool:
+        """Whether the next save writes a snapshot. One that is almost due is brought forward, to be sure of that."""
+        self._needs_snapshot |= self._event_bytes + added_bytes > 0.95 * self._compute_event_limit()
+        if any(field.needs_rewrite() for field in self._large.values()) or self._loaded.before_reply is not None:
+            return True
+        if replies is not None and replies.needs_snapshot():
+            return bool(replies.unsaved) or self.has_unsaved_changes()
+        return self._needs_snapshot and self.has_unsaved_changes()
 
-    def _get_versions(self, name: str) -> Versions | None:
-        if name not in self._versions:
-            self._versions[name] = _pair_versions(*self._field_codec.get_versions(name))
-        return self._versions[name]
+    def _compute_event_limit(self) -> float:
+        """A snapshot is also due before the state could outgrow one change of the store, which then refuses it."""
+        return min(max(MIN_EVENT_BYTES, self._snapshot_bytes), self._max_change_bytes - self._snapshot_bytes)
 
-    def _needs_rewrite(self, name: str, changed_count: int) -> bool:
-        is_bulk = changed_count > max(MAX_APPENDED_ENTRIES, len(self._mappings[name]) // 4)
-        return self._get_versions(name) is None or is_bulk
+    def collect_change(self) -> Change | None:
+        fields = self._list_changed_fields()
+        unchanged = {name: body for name, body in self._expected_fields.items() if name not in fields}
+        self._field_codec.check_classes(unchanged, only_assigned=True)
+        changed = self._examine()
+        if not (fields or changed or (self.reminders and self.reminders.unsaved)):
+            if (snapshot := self._loaded.before_reply) is not None:
+                return self._collect_start_change(snapshot)
+            return self.collect_reminder_change([self._encode_changes({}, {})]) if self._owes_signature else None
+        if self._needs_snapshot or any(self._large[name].needs_rewrite() for name in changed):
+            return self.collect_snapshot()
+        events = []
+        if fields or changed:
+            stored = self._field_codec.prepare(fields)
+            mappings = {name: self._large[name].encode_changes() for name in changed}
+            events.append(self._encode_changes({name: stored[name] for name in fields}, mappings))
+        if self._event_bytes + sum(map(len, events)) > self._compute_event_limit():
+            return self.collect_snapshot()
+        self._expected_fields |= fields
+        for name in changed:
+            self._field_codec.reveal_defaults(name)
+            self._large[name].mark_saved()
+        return self.collect_reminder_change(events)
 
-    def _encode_changes(self, name: str, removed: list[Any], entries: dict[Any, bytes]) -> EntryChanges:
-        data, versions = self._mappings[name]._data, self._versions[name] or {}
-        changes = EntryChanges(list(map(self._codec.encode_raw, removed)), [])
-        for key, body in entries.items():
-            earlier = versions.get(self._codec.encode_raw(key)) if versions else None
-            changes.entries.append(self._field_codec.prepare_value(name, {key: data[key]}, body, earlier))
-            if earlier is not None:
-                versions[self._codec.encode_raw(key)] = changes.entries[-1], body
-        return changes
+    def collect_snapshot(self) -> Change:
+        for name in self._examine():
+            self._field_codec.reveal_defaults(name)
+        return super().collect_snapshot()
 
+    def _replace_state(self, snapshot: Snapshot) -> Change:
+        snapshot.fields = snapshot.fields | {name: field.join() for name, field in self._large.items()}
+        change = super()._replace_state(snapshot)
+        for field in self._large.values():
+            field.mark_saved()
+        if self._may_sign():
+            change.events = self.collect_reminder_change([self._encode_changes({}, {})]).events
+        return change
 
-def _join_versions(versions: Versions) -> list[bytes]:
-    """The stored and the known form of a mapping that has only these entries."""
-    sides = ([split_entries(pair[side]) for pair in versions.values()] for side in (0, 1))
-    return [join_entries({key: entry for part in parts for key, entry in part.items()}) for parts in sides]
+    def _may_sign(self) -> bool:
+        """A start that leaves the entries encoded could not tell the defaults of other classes from its own."""
+        return not any(map(self._field_codec.has_hidden_defaults, self._large))
 
-
-def _pair_versions(stored: bytes, known: bytes) -> Versions | None:
-    """None if the class encodes the stored keys in another way, so that a change could not name them."""
-    if unwrap(stored)[0] == unwrap(known)[0]:
-        return {}
-    stored_entries, known_entries = split_entries(stored), split_entries(known)
-    if stored_entries.keys() != known_entries.keys():
-        return None
-    return {
-        key: (join_entries({key: entry}), join_entries({key: known_entries[key]}))
-        for key, entry in stored_entries.items()
-        if entry.value != known_entries[key].value
-    }
+    def _encode_changes(self, fields: EncodedFields, mappings: dict[str, EntryChanges]) -> bytes:
+        self._owes_signature = False
+        signature = self._signature if self._may_sign() else b""
+        return msgspec.msgpack.encode((CHANGES, Changes(fields, mappings, signature)))

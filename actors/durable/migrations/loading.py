@@ -4,6 +4,7 @@ A start stores the values that another start might not reproduce: defaults, and 
 keep the data as the actor wrote it, so that an instance that only reads takes nothing away from another class.
 """
 
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
@@ -54,7 +55,7 @@ class Loader:
             original = self._read(decode_snapshot(earlier.original))
             state = choose_form(self._codec, set(self._field_codec.types), state, original)
         has_new_values = self._field_codec.restore(state.fields, state.written)
-        fields = self._encode_if_storable() if has_new_values or self._events or stored.notes else None
+        fields = self._prepare(self._field_codec.encode_restored) if has_new_values or self._events or stored.notes else None
         written_after_change = self._field_codec.hide_undeclared_defaults()
         has_new_values |= self._replay_events(state)
         if fields is None:
@@ -82,18 +83,18 @@ class Loader:
             state.fields.pop(name, None)
         state.run_steps(self._actor, steps)
         self._field_codec.restore(state.fields, state.written)
-        fields = self._encode_if_storable()
+        fields = self._prepare(self._field_codec.encode_restored)
         self._replay_events(state)
         return self._include_events(state, fields)
 
-    def _encode_if_storable(self) -> EncodedFields | None:
+    def _prepare(self, encode: Callable[[], EncodedFields]) -> EncodedFields | None:
         with suppress(Unpackable):  # ``start`` may still replace the value, and ``check_fields`` reports it otherwise.
-            return dict(self._field_codec.prepare(self._field_codec.encode()))
+            return dict(self._field_codec.prepare(encode()))
         return None
 
     def _include_events(self, state: Conversion, before: EncodedFields | None) -> Loaded:
         """Store the fields as the events have left them. ``before`` has the fields before the first event."""
-        fields = self._encode_if_storable()
+        fields = self._prepare(self._field_codec.encode) if self._events else before
         if fields is None or before is None:
             return Loaded(includes_events=True)
         written = list_differences(state.written, before)

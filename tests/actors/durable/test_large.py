@@ -88,6 +88,13 @@ def fill(count):
     return lambda actor: actor.entries.update({key: Entry(key) for key in range(count)})
 
 
+def peek(entries):
+    """The contents, without a lookup, which would help the mapping."""
+    if not isinstance(entries, LargeDict):
+        return entries
+    return {key: item if type(item) is Entry else entries._decode(key, item) for key, item in entries._data.items()}
+
+
 async def compare_with_dict(store, seed, steps):
     """Random changes, repeats, crashes and restarts, as a ``LargeDict`` or a ``dict``."""
     chance, model, count = random.Random(seed), {}, 0
@@ -118,7 +125,7 @@ async def compare_with_dict(store, seed, steps):
 
                 def action(actor, options=(changes, crashes, counts, reminds, shown)):
                     changes, crashes, counts, reminds, shown = options
-                    entries = getattr(actor.entries, "_data", actor.entries)  # A lookup would help the mapping.
+                    entries = peek(actor.entries)
                     shown.append((copy.deepcopy(list(entries.items())), actor.count))
                     for kind, key in changes:
                         change(actor.entries, kind, key)
