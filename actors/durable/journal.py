@@ -21,6 +21,20 @@ CommitCallback = Callable[[StoreFailed | None], object]
 """Called when a change is stored, or with the reason why it is not."""
 
 
+class DeferredState:
+    """Stands for a large ``Change.state`` of about ``size`` bytes. The journal encodes it before a store gets it."""
+
+    def __init__(self, size: int, encode: Callable[[], bytes]) -> None:
+        self._size = size
+        self._encode = encode
+
+    def __len__(self) -> int:
+        return self._size
+
+    def __bytes__(self) -> bytes:
+        return self._encode()
+
+
 class JournalEntry:
     """The changes of one actor in one commit."""
 
@@ -237,6 +251,10 @@ class Journal:
         """Commit ``entries`` together, or each by itself if that fails: the error may be in one of them."""
         failure: StoreFailed | None = None
         try:
+            for entry in entries:
+                state: object = entry.change.state
+                if type(state) is DeferredState:
+                    entry.change.state = await self.compute(len(state), state.__bytes__)
             await self._store.commit([change for entry in entries for change in entry.list_changes()])
         except BaseException as error:
             failure = convert_failure(error)

@@ -212,7 +212,7 @@ class Replies:
                 return Change(self._key, change.state, base + events)
             if self.needs_snapshot():
                 self.postpone_snapshot()
-            events.insert(0, _encode_event(SNAPSHOT, change.state))
+            events.insert(0, _encode_event(SNAPSHOT, bytes(change.state)))
         if unsaved:
             self._has_stored_records = True
             events.append(_encode_records(unsaved))

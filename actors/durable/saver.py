@@ -174,10 +174,6 @@ class StateSaver(Saver):
             change = self._add_replies(self._replies, change)
         return self._journal.find_pending_entry(self._key) if change is None else self._write_change(change)
 
-    async def _prepare_save(self) -> None:
-        if not (self._saving_disabled or self._erase_pending or self._erased):
-            await self._state.prepare_save(self._replies)
-
     def _add_replies(self, replies: Replies, change: Change | None) -> Change:
         replies.remove_expired(self._cell.system.clock.time(), getattr(self._cell.actor, "keep_replies_seconds", None))
         if replies.needs_snapshot() and (change is None or change.state is None):
@@ -213,8 +209,8 @@ class StateSaver(Saver):
 
     async def commit(self) -> None:
         """Save, and wait until everything is stored. Raises ``StoreFailed``."""
-        if self._is_large:
-            await self._prepare_save()
+        if self._is_large and not self._saving_disabled:
+            await self._state.prepare_save()
         if self._erase_pending:
             await self._require_erasure().find_remains(LISTING_SECONDS)
         entry = self.save()
@@ -311,7 +307,7 @@ class StateSaver(Saver):
                 return self._defer_reply(result, delivery, frame)
             self._finish_delivery(delivery, frame)
             if self._is_large:
-                await self._prepare_save()
+                await self._state.prepare_save()
             if self._erase_pending:
                 await self._require_erasure().find_remains(LISTING_SECONDS)
             return await self._save_and_reply(frame, result)

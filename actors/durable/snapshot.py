@@ -9,6 +9,7 @@ A state with a migration number is an array of that number and the map, which ea
 
 import math
 import zlib
+from collections.abc import Buffer, Iterable
 from typing import Any
 
 import msgspec
@@ -66,10 +67,14 @@ _decode_entries = msgspec.msgpack.Decoder(dict[str, msgspec.Raw] | tuple[int, di
 _decode_notes = msgspec.msgpack.Decoder(tuple[int, Notes]).decode
 
 
-def decode_snapshot(data: bytes) -> Snapshot:
+def _split_snapshot(data: bytes) -> tuple[int, dict[str, Any]]:
+    """The number, and each entry as a ``msgspec.Raw``."""
     decoded = _decode_entries(data)
-    number, raw_entries = decoded if isinstance(decoded, tuple) else (0, decoded)
-    entries: dict[str, Any] = raw_entries  # A large field is copied only once.
+    return decoded if isinstance(decoded, tuple) else (0, decoded)
+
+
+def decode_snapshot(data: bytes) -> Snapshot:
+    number, entries = _split_snapshot(data)
     snapshot = Snapshot(number=number, reminders=bytes(entries.pop(REMINDERS, b"")))
     for name, plain in entries.items():
         if not name.startswith(KEY):
@@ -110,6 +115,39 @@ def encode_snapshot(snapshot: Snapshot, max_bytes: float = math.inf) -> bytes:
     notes = zstd.compress(msgspec.msgpack.encode(snapshot.notes), NOTES_LEVEL, zstd_dict=_build_prefix(snapshot.fields))
     entries[COMPRESSED_NOTES] = (_compute_checksum(snapshot.fields), notes)
     return msgspec.msgpack.encode(state)
+
+
+def extract_fields(
+    data: bytes, names: Iterable[str], stand_in: bytes
+) -> tuple[bytes, dict[str, tuple[Buffer, Buffer]]]:
+    """The snapshot with ``stand_in`` for these fields, and their plain forms and supplements, which are not copied.
+
+    A snapshot with notes is returned as it is, because these depend on all fields.
+    """
+    number, entries = _split_snapshot(data)
+    if NOTES in entries or COMPRESSED_NOTES in entries:
+        return data, {}
+    parts: dict[str, tuple[Buffer, Buffer]] = {
+        name: (entries[name], entries.pop(f"{KEY}/{name}", b"")) for name in names if name in entries
+    }
+    entries |= dict.fromkeys(parts, msgspec.Raw(stand_in))
+    return msgspec.msgpack.encode((number, entries) if number else entries), parts
+
+
+def insert_fields(data: bytes, fields: dict[str, tuple[list[bytes], bytes]]) -> bytes:
+    """The inverse of ``extract_fields``, with each plain form in pieces. Other threads can run during the copy."""
+    number, raw_entries = _split_snapshot(data)
+    entries = {name: [bytes(raw)] for name, raw in raw_entries.items()}
+    for name, (pieces, supplement) in fields.items():
+        entries |= {name: pieces, f"{KEY}/{name}": [supplement]} if supplement else {name: pieces}
+    head = (b"\x92" + msgspec.msgpack.encode(number) if number else b"") + encode_map_head(len(entries))
+    return b"".join([head, *(part for name in entries for part in (msgspec.msgpack.encode(name), *entries[name]))])
+
+
+def encode_map_head(count: int) -> bytes:
+    if count < 16:
+        return (0x80 + count).to_bytes()
+    return b"\xde" + count.to_bytes(2) if count < 1 << 16 else b"\xdf" + count.to_bytes(4)
 
 
 def _build_prefix(fields: EncodedFields) -> Any:

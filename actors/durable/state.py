@@ -7,7 +7,7 @@ that an actor with many reminders or entries need not rewrite all of them for ea
 import inspect
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
@@ -25,9 +25,6 @@ from actors.encoding.declared import describe_redefinition
 from actors.encoding.supplement import split_any
 from actors.errors import Unpackable
 from actors.log import log, warn_once
-
-if TYPE_CHECKING:
-    from actors.durable.replies import Replies
 
 MIN_EVENT_BYTES = 64 << 10
 """Events are replaced by a snapshot when they take more than the last snapshot, but not before this size.
@@ -170,8 +167,8 @@ class ActorState:
 
     # Saving
 
-    async def prepare_save(self, replies: Replies | None) -> None:
-        """Do the slow part of the next ``collect_change``, or ``collect_snapshot``, without holding the event loop."""
+    async def prepare_save(self) -> None:
+        """Do the slow part of the next ``collect_change`` without holding the event loop."""
 
     def record(self, event: Any) -> None:
         """Apply ``event`` and include it in the next change. Raises ``TypeError`` and ``Unpackable``."""
@@ -302,6 +299,9 @@ class ActorState:
         if self.reminders is not None:
             self.reminders.unsaved.clear()
             snapshot.reminders = _encode(self.reminders.records) if self.reminders.records else b""
-        state = encode_snapshot(snapshot, self._max_change_bytes - CHANGE_MARGIN_BYTES)
+        state = self._encode_snapshot(snapshot)
         self._event_count, self._event_bytes, self._snapshot_bytes = 0, 0, len(state)
         return Change(self._key, state)
+
+    def _encode_snapshot(self, snapshot: Snapshot) -> bytes:
+        return encode_snapshot(snapshot, self._max_change_bytes - CHANGE_MARGIN_BYTES)

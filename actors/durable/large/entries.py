@@ -1,12 +1,17 @@
 """Splits an encoded mapping into its entries, and joins these again, without decoding a key or a value."""
 
-from collections.abc import Collection
+from collections.abc import Buffer, Collection
+from itertools import batched
 from typing import Any
 
 import msgspec
 
+from actors.durable.snapshot import encode_map_head
 from actors.encoding.supplement import unwrap, wrap
 
+ENTRIES_PER_PIECE = 1000
+CORRECTION_BYTES = 14
+"""The usual size of a position and a checksum."""
 _MAP_HEAD_BYTES = {0xDE: 3, 0xDF: 5}
 _ARRAY_32, _NIL = b"\xdd", b"\xc0"
 
@@ -36,6 +41,7 @@ class Entry(msgspec.Struct, gc=False):
 
 _encode = msgspec.msgpack.encode
 _decode_parts = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
+_decode_values = msgspec.msgpack.Decoder(dict[Any, msgspec.Raw]).decode
 _decode_corrections = msgspec.msgpack.Decoder(tuple[Correction, ...]).decode
 
 
@@ -46,35 +52,57 @@ def split_entry(body: bytes) -> Entry:
     return Entry(bytes(key), value, _decode_corrections(supplement) if supplement else ())
 
 
-def split_entries(body: bytes) -> list[Entry]:
-    """The entries of an encoded mapping, which share one copy of it. Raises ``msgspec.MsgspecError``."""
-    view: Any = memoryview(body)
-    plain, supplement = unwrap(view)
-    start = _MAP_HEAD_BYTES.get(plain[0], 1)
-    count = plain[0] & 0x0F if start == 1 else int.from_bytes(plain[1:start])
-    parts = _decode_parts(b"".join((_ARRAY_32, (2 * count).to_bytes(4), plain[start:])))
-    entries = list(map(Entry, map(bytes, parts[::2]), parts[1::2], strict=True))
-    for correction in _decode_corrections(bytes(supplement)) if supplement else ():
+def split_entries(plain: Buffer, supplement: Buffer) -> list[Entry]:
+    """The entries of an encoded mapping, which refer to its memory. Raises ``msgspec.MsgspecError``."""
+    view = memoryview(plain)
+    start = _MAP_HEAD_BYTES.get(view[0], 1)
+    count = view[0] & 0x0F if start == 1 else int.from_bytes(view[1:start])
+    if (entries := _split_by_simple_keys(view, len(view) - start)) is None:  # Read a copy as an array.
+        parts = _decode_parts(b"".join((_ARRAY_32, (2 * count).to_bytes(4), view[start:])))
+        entries = list(map(Entry, map(bytes, parts[::2]), parts[1::2], strict=True))
+    for correction in _decode_corrections(supplement) if supplement else ():
         entries[correction.position[0] // 2].corrections += (correction,)
     return entries
 
 
+def _split_by_simple_keys(plain: memoryview, size: int) -> list[Entry] | None:
+    """Avoids the copy, which takes longer than all else. None unless the keys can be encoded again as they were."""
+    try:
+        values = _decode_values(plain)
+    except msgspec.DecodeError, TypeError:  # A key is not hashable without its type.
+        return None
+    if not set(map(type, values)) <= {int, str, bytes}:
+        return None
+    keys = list(map(_encode, values))
+    is_exact = sum(map(len, keys)) + sum(map(len, values.values())) == size
+    return list(map(Entry, keys, values.values(), strict=True)) if is_exact else None
+
+
 def join_entries(entries: Collection[Entry]) -> bytes:
-    """The inverse of ``split_entries``."""
-    parts = [part for entry in entries for part in (entry.key, entry.value)]
-    return wrap(b"".join([_encode_head(len(entries)), *parts]), _join_corrections(entries))
+    """The inverse of ``split_entries``, with both parts wrapped."""
+    pieces, supplement = join_in_pieces(entries)
+    return wrap(b"".join(pieces), supplement)
+
+
+def join_in_pieces(entries: Collection[Entry]) -> tuple[list[bytes], bytes]:
+    """The pieces of the plain form, and the supplement. Other threads can run between two pieces."""
+    pieces = [
+        b"".join([part for entry in batch for part in (entry.key, entry.value)])
+        for batch in batched(entries, ENTRIES_PER_PIECE, strict=False)
+    ]
+    return [encode_map_head(len(entries)), *pieces], _join_corrections(entries)
+
+
+def measure_entries(entries: Collection[Entry]) -> int:
+    """About the size of ``join_entries``."""
+    size = sum(len(entry.key) + len(entry.value) for entry in entries)
+    return size + sum(CORRECTION_BYTES + len(item.exact) for entry in entries for item in entry.corrections)
 
 
 def join_keys(entries: Collection[Entry], *, with_supplement: bool) -> bytes:
     """An encoded mapping from the keys of ``entries`` to nil."""
-    plain = _encode_head(len(entries)) + _NIL.join([*(entry.key for entry in entries), b""])
+    plain = encode_map_head(len(entries)) + _NIL.join([*(entry.key for entry in entries), b""])
     return wrap(plain, _join_corrections(entries, only_keys=True)) if with_supplement else plain
-
-
-def _encode_head(count: int) -> bytes:
-    if count < 16:
-        return (0x80 + count).to_bytes()
-    return b"\xde" + count.to_bytes(2) if count < 1 << 16 else b"\xdf" + count.to_bytes(4)
 
 
 def _join_corrections(entries: Collection[Entry], *, only_keys: bool = False) -> bytes:

@@ -1,7 +1,7 @@
 """Follows the ``LargeDict`` in one field of an instance: decodes its entries, and encodes those that have changed."""
 
 import asyncio
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from itertools import islice
@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from actors.durable.field_codec import FieldCodec
 from actors.durable.large.changes import EntryChanges
-from actors.durable.large.entries import Entry, join_entries, split_entry
+from actors.durable.large.entries import Entry, split_entry
 from actors.durable.large.mapping import LargeDict
 from actors.durable.large.references import is_exposed, is_shared
 from actors.errors import StateUnreadable, Unpackable
@@ -87,7 +87,6 @@ class LargeField:
         self._unsaved: dict[Any, Entry] = {}
         self._removed: list[bytes] = []
         self._needs_rewrite = False  # whether the mapping has changed in a way that its entries do not show
-        self._joined: list[bytes] = []  # receives the result of ``prepare_join``, and is replaced with each change
 
     def set_encoded(self) -> None:
         """Give the actor a mapping with the stored entries, none of which is decoded."""
@@ -133,7 +132,7 @@ class LargeField:
         mapping = self._require_mapping()
         mapping._decode_all()  # Its entries may have the type of another field.
         if mapping is not self._mapping or self._removed or list(mapping._data) != list(self._entries):
-            self._needs_rewrite, self._joined = True, []
+            self._needs_rewrite = True
             self._entries = {key: self._entries.get(key, _MISSING) for key in mapping._data}
         self._follow(mapping, list(mapping._data))
 
@@ -170,7 +169,6 @@ class LargeField:
             if new is not old:
                 self._entries[key] = self._unsaved[key] = new
                 self._needs_rewrite |= old is not _MISSING and new.key != old.key  # An event could not name it.
-                self._joined = []
             del watched[key]
             if is_exposed(data, key):
                 self._kept[key] = False
@@ -183,7 +181,6 @@ class LargeField:
             self._unsaved.pop(key, None)
             if (entry := self._entries.pop(key, _MISSING)) is not _MISSING:
                 self._removed.append(entry.key)
-            self._joined = []
         self._mapping._removed.clear()
 
     # Saving what ``examine`` has found
@@ -194,22 +191,11 @@ class LargeField:
     def needs_rewrite(self) -> bool:
         return self._needs_rewrite or len(self._unsaved) > max(MAX_APPENDED_ENTRIES, len(self._entries) // 4)
 
-    def measure_changes(self) -> int:
-        """About the size of ``encode_changes``."""
-        return sum(len(entry.value) for entry in self._unsaved.values())
-
     def encode_changes(self) -> EntryChanges:
         return EntryChanges(self._removed, [entry.encode() for entry in self._unsaved.values()])
 
     def mark_saved(self) -> None:
-        self._unsaved, self._removed, self._needs_rewrite, self._joined = {}, [], False, []
+        self._unsaved, self._removed, self._needs_rewrite = {}, [], False
 
-    def join(self) -> bytes:
-        """The stored form of the whole mapping."""
-        return self._joined[0] if self._joined else join_entries(self._entries.values())
-
-    def prepare_join(self) -> Callable[[], None]:
-        """A function that does the work of the next ``join``, and may run in another thread."""
-        entries: Collection[Entry] = list(self._entries.values())
-        joined = self._joined = []
-        return lambda: joined.append(join_entries(entries))
+    def list_entries(self) -> list[Entry]:
+        return list(self._entries.values())

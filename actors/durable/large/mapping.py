@@ -31,9 +31,10 @@ class LargeDict[K, V](MutableMapping[K, V]):
         self._removed: list[K] = []
 
     def __getitem__(self, key: K) -> V:
-        value: V = self._data[key]
-        if type(value) is Entry:
-            value = self._data[key] = self._decode(key, value)
+        found = self._data[key]
+        if type(found) is Entry:
+            found = self._data[key] = self._decode(key, found)
+        value: V = found
         if type(value) not in SCALAR_TYPES and self._is_field and key not in self._watched:
             self._watched[self._find_stored_key(key)] = False
         return value

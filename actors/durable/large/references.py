@@ -20,11 +20,11 @@ def is_exposed(container: dict[Any, Any], key: Any) -> bool:
     while parts:
         has_other_owner = _count_references(parts[-1]) > _UNSHARED
         part, has_shared_parent = parts.pop()
+        if hasattr(part, "__dict__") and is_shared(part, "__dict__"):  # The application has kept ``vars(part)``.
+            return True
         is_mutable, members = _describe(part)
         has_other_owner |= has_shared_parent
         if is_mutable and (has_other_owner or getweakrefcount(part)):
-            return True
-        if hasattr(part, "__dict__") and is_shared(part, "__dict__"):  # The application has kept ``vars(part)``.
             return True
         parts += [(member, has_other_owner) for member in members if type(member) not in SCALAR_TYPES]
         del members

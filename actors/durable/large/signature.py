@@ -56,9 +56,11 @@ def _describe_contents(hint: Any) -> Any:
     if not (is_pydantic_model(hint) or is_record(hint) or is_typed_dict(hint)):
         return hint.__name__
     config = getattr(hint, "__struct_config__", None)
+    model_fields = getattr(hint, "model_fields", {}).values() if is_pydantic_model(hint) else ()
     return (
         [(name, _describe_hint(field.hint)) for name, field in read_fields(hint).items()],
         [getattr(config, option, None) for option in _STRUCT_OPTIONS],
+        [(field.validation_alias, [*map(_describe_limits, field.metadata)]) for field in model_fields],
         getattr(hint, "__struct_encode_fields__", None),
         sorted(getattr(hint, "__required_keys__", ())),
         sorted(getattr(hint, "__private_attributes__", ())),

@@ -4,34 +4,41 @@ A start leaves the entries encoded if the last stored change has the signature o
 mapping as a ``dict``, which migrates and checks all entries, and adds the defaults that they lack.
 """
 
-from collections.abc import Callable, Collection
+from collections.abc import Buffer, Callable, Collection
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any, get_args
+from typing import Any, cast, get_args
 
 import msgspec
+from msgspec.structs import replace
 
 from actors._core.cell import Cell
 from actors.durable.field_codec import decode_named
 from actors.durable.fields import DurableFields
-from actors.durable.journal import THREAD_BYTES
+from actors.durable.journal import THREAD_BYTES, DeferredState
 from actors.durable.large.changes import Changes, EntryChanges, decode_changes, merge_changes
-from actors.durable.large.entries import Entry, join_entries, join_keys, split_entries
+from actors.durable.large.entries import Entry, join_entries, join_in_pieces, join_keys, measure_entries, split_entries
 from actors.durable.large.field import EntryCodec, LargeField
 from actors.durable.large.signature import compute_signature
 from actors.durable.migrations.loading import Loaded
 from actors.durable.reminders import Reminders
-from actors.durable.snapshot import EncodedFields, Snapshot
-from actors.durable.state import CHANGES, MIN_EVENT_BYTES, ActorState, Contents, read_contents
+from actors.durable.snapshot import EncodedFields, Notes, Snapshot, encode_snapshot, extract_fields, insert_fields
+from actors.durable.state import CHANGE_MARGIN_BYTES, CHANGES, MIN_EVENT_BYTES, ActorState, Contents, read_contents
 from actors.durable.store import Change, Stored
 from actors.encoding.supplement import unwrap
 from actors.errors import Unpackable
 
-if TYPE_CHECKING:
-    from actors.durable.replies import Replies
+EVENT_OVERHEAD_BYTES = 4 << 10
+"""What an event counts toward the next snapshot besides its size, because a start spends more time on an event.
 
-STAND_IN = b"\x80"
-"""An empty map, which takes the place of a mapping in a snapshot until that snapshot is encoded."""
+Snapshots thus add no more to a message than a page, which a database writes for a commit in any case.
+"""
+MIN_EVENT_COUNT = 2048
+"""A start reads this many events so quickly that their overhead does not count."""
+DEFERRED_BYTES = 2 << 20
+"""From this size on, the size of a snapshot is only estimated when it is saved. No state in etcd is as large."""
+STAND_IN = b"\xc0"
+"""A nil, which takes the place of a mapping in a snapshot until that snapshot is encoded."""
 
 Tables = dict[str, dict[Any, Entry]]
 """The stored entries of each mapping, by their decoded keys."""
@@ -67,35 +74,44 @@ class LargeState(ActorState):
 
     def _read(self, stored: Stored) -> tuple[Contents, Tables | None]:
         """Also returns the entries, if they can stay encoded."""
-        contents = read_contents(stored)
-        snapshot, changes = contents.snapshot, contents.changes
-        is_signed = bool(changes) and decode_changes(changes[-1]).signature == self._signature
-        has_two_forms = snapshot.notes is not None and bool(snapshot.notes.original)
-        if not is_signed or contents.events or has_two_forms or snapshot.number != self._fields.number:
-            return contents, None
-        mappings, contents.changes = merge_changes(snapshot, changes), []
-        tables = self._index_mappings(snapshot, mappings)
-        for name in tables or ():
-            mappings.pop(name, None)
-            snapshot.fields[name] = STAND_IN
-        snapshot.fields |= {name: join_entries(entries) for name, entries in mappings.items()}
-        return contents, tables
+        if stored.state is not None and stored.events:
+            state, parts = extract_fields(stored.state, self._fields.large, STAND_IN)
+            contents = read_contents(Stored(state, stored.events))
+            contents.snapshot_bytes = len(stored.state)
+            if self._is_signed(contents) and (tables := self._extract_entries(contents, parts)) is not None:
+                return contents, tables
+        return read_contents(stored), None
 
-    def _index_mappings(self, snapshot: Snapshot, changed: dict[str, Collection[Entry]]) -> Tables | None:
+    def _is_signed(self, contents: Contents) -> bool:
+        snapshot = contents.snapshot
+        if contents.events or snapshot.number != self._fields.number or (snapshot.notes and snapshot.notes.original):
+            return False
+        return bool(contents.changes) and decode_changes(contents.changes[-1]).signature == self._signature
+
+    def _extract_entries(self, contents: Contents, parts: dict[str, tuple[Buffer, Buffer]]) -> Tables | None:
         """None if a mapping is missing, as after an edit of the store, or if two of its keys are equal."""
-        tables = {}
+        fields, tables = contents.snapshot.fields, {}
+
+        def split(name: str) -> list[Entry]:
+            return split_entries(*(parts[name] if fields[name] == STAND_IN else unwrap(fields[name])))
+
+        changed, contents.changes = merge_changes(contents.snapshot, contents.changes, split), []
         for name in self._fields.large:
-            if name not in snapshot.fields:
+            if name not in fields:
                 return None
-            entries = changed[name] if name in changed else split_entries(snapshot.fields[name])
-            key_type: Any = get_args(self._fields.types[name])[0]
-            typed = self._codec.get_typed_codec(dict[key_type, None], self._field_codec.types[name].subject)
-            body = join_keys(entries, with_supplement=typed.needs_supplement)
-            keys = decode_named(name, typed, unwrap(body))
-            if len(keys) != len(entries):
+            entries = changed.pop(name) if name in changed else split(name)
+            if len(keys := self._decode_keys(name, entries)) != len(entries):
                 return None
-            tables[name] = dict(zip(keys, entries, strict=True))
+            tables[name], fields[name] = dict(zip(keys, entries, strict=True)), STAND_IN
+        fields |= {name: join_entries(entries) for name, entries in changed.items()}
         return tables
+
+    def _decode_keys(self, name: str, entries: Collection[Entry]) -> Collection[Any]:
+        key_type: Any = get_args(self._fields.types[name])[0]
+        typed = self._codec.get_typed_codec(dict[key_type, None], self._field_codec.types[name].subject)
+        body = join_keys(entries, with_supplement=typed.needs_supplement)
+        keys: Collection[Any] = decode_named(name, typed, unwrap(body))
+        return keys
 
     def _load_encoded(self, contents: Contents, tables: Tables) -> None:
         for name, entries in tables.items():
@@ -119,8 +135,8 @@ class LargeState(ActorState):
 
     def _index_decoded(self, name: str) -> dict[Any, Entry]:
         keys, (stored, known) = getattr(self._actor, name), self._field_codec.get_versions(name)
-        if len(entries := split_entries(stored)) != len(keys):  # Two stored keys are equal for this class.
-            entries, self._needs_snapshot = split_entries(known), True
+        if len(entries := split_entries(*unwrap(stored))) != len(keys):  # Two stored keys are equal for this class.
+            entries, self._needs_snapshot = split_entries(*unwrap(known)), True
         return dict(zip(keys, entries, strict=True))
 
     def _add_field(self, name: str, entries: dict[Any, Entry]) -> LargeField:
@@ -161,31 +177,19 @@ class LargeState(ActorState):
 
     # Saving
 
-    async def prepare_save(self, replies: Replies | None) -> None:
-        fields, size = self._large.values(), self._snapshot_bytes + self._event_bytes
-        if size < THREAD_BYTES and not any(field.is_busy() for field in fields):
-            return
-        with suppress(Unpackable):  # The save reports it.
-            self._adopt_mappings()
-            for field in fields:
-                await field.examine_in_turns()
-            added = sum(field.measure_changes() for field in fields)
-            if size + added >= THREAD_BYTES and self._is_snapshot_near(added, replies):
-                for field in fields:
-                    await self._journal.compute(size + added, field.prepare_join())
+    async def prepare_save(self) -> None:
+        if any(field.is_busy() for field in self._large.values()):
+            with suppress(Unpackable):  # The save reports it.
+                self._adopt_mappings()
+                for field in self._large.values():
+                    await field.examine_in_turns()
 
-    def _is_snapshot_near(self, added_bytes: int, replies: Replies | None) -> bool:
-        """Whether the next save writes a snapshot. One that is almost due is brought forward, to be sure of that."""
-        self._needs_snapshot |= self._event_bytes + added_bytes > 0.95 * self._compute_event_limit()
-        if any(field.needs_rewrite() for field in self._large.values()) or self._loaded.before_reply is not None:
+    def _is_snapshot_due(self, added_bytes: int) -> bool:
+        """It is also due before the state could outgrow one change of the store, which then refuses it."""
+        size, event_bytes = self._snapshot_bytes, self._event_bytes + added_bytes
+        if event_bytes > min(max(MIN_EVENT_BYTES, size), self._max_change_bytes - size):
             return True
-        if replies is not None and replies.needs_snapshot():
-            return bool(replies.unsaved) or self.has_unsaved_changes()
-        return self._needs_snapshot and self.has_unsaved_changes()
-
-    def _compute_event_limit(self) -> float:
-        """A snapshot is also due before the state could outgrow one change of the store, which then refuses it."""
-        return min(max(MIN_EVENT_BYTES, self._snapshot_bytes), self._max_change_bytes - self._snapshot_bytes)
+        return self._event_count > MIN_EVENT_COUNT and event_bytes + self._event_count * EVENT_OVERHEAD_BYTES > size
 
     def collect_change(self) -> Change | None:
         fields = self._list_changed_fields()
@@ -203,7 +207,7 @@ class LargeState(ActorState):
             stored = self._field_codec.prepare(fields)
             mappings = {name: self._large[name].encode_changes() for name in changed}
             events.append(self._encode_changes({name: stored[name] for name in fields}, mappings))
-        if self._event_bytes + sum(map(len, events)) > self._compute_event_limit():
+        if self._is_snapshot_due(sum(map(len, events))):
             return self.collect_snapshot()
         self._expected_fields |= fields
         for name in changed:
@@ -217,13 +221,20 @@ class LargeState(ActorState):
         return super().collect_snapshot()
 
     def _replace_state(self, snapshot: Snapshot) -> Change:
-        snapshot.fields = snapshot.fields | {name: field.join() for name, field in self._large.items()}
         change = super()._replace_state(snapshot)
         for field in self._large.values():
             field.mark_saved()
         if self._may_sign():
             change.events = self.collect_reminder_change([self._encode_changes({}, {})]).events
         return change
+
+    def _encode_snapshot(self, snapshot: Snapshot) -> bytes:
+        """A large one is left to the journal, which encodes it in a thread."""
+        mappings = {name: field.list_entries() for name, field in self._large.items()}
+        rest = replace(snapshot, fields=snapshot.fields | dict.fromkeys(mappings, STAND_IN))
+        encode = partial(_encode_with_mappings, rest, mappings, self._max_change_bytes - CHANGE_MARGIN_BYTES)
+        size = sum(map(len, rest.fields.values())) + len(rest.reminders) + sum(map(measure_entries, mappings.values()))
+        return encode() if size < DEFERRED_BYTES else cast(bytes, DeferredState(size, encode))
 
     def _may_sign(self) -> bool:
         """A start that leaves the entries encoded could not tell the defaults of other classes from its own."""
@@ -233,3 +244,10 @@ class LargeState(ActorState):
         self._owes_signature = False
         signature = self._signature if self._may_sign() else b""
         return msgspec.msgpack.encode((CHANGES, Changes(fields, mappings, signature)))
+
+
+def _encode_with_mappings(snapshot: Snapshot, mappings: dict[str, list[Entry]], max_bytes: float) -> bytes:
+    if snapshot.notes in (None, Notes()):
+        return insert_fields(encode_snapshot(snapshot), {name: join_in_pieces(mappings[name]) for name in mappings})
+    fields = snapshot.fields | {name: join_entries(entries) for name, entries in mappings.items()}
+    return encode_snapshot(replace(snapshot, fields=fields), max_bytes)

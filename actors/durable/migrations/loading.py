@@ -55,7 +55,9 @@ class Loader:
             original = self._read(decode_snapshot(earlier.original))
             state = choose_form(self._codec, set(self._field_codec.types), state, original)
         has_new_values = self._field_codec.restore(state.fields, state.written)
-        fields = self._prepare(self._field_codec.encode_restored) if has_new_values or self._events or stored.notes else None
+        fields = (
+            self._prepare(self._field_codec.encode_restored) if has_new_values or self._events or stored.notes else None
+        )
         written_after_change = self._field_codec.hide_undeclared_defaults()
         has_new_values |= self._replay_events(state)
         if fields is None:

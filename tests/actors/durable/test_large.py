@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
 from decimal import Decimal
+from unittest import mock
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -31,6 +32,7 @@ from actors import (
     register_type,
     unlimited,
 )
+from actors.durable.large.field import EntryCodec
 from actors.testing import MemoryStore
 from tests.e2e.releases import CURRENT_TREE, extract_release, run_python
 
@@ -223,19 +225,16 @@ async def test_a_change_through_the_kept_attribute_dict_of_a_value_is_saved(cls)
 
 @pytest.mark.parametrize("cls", [Entry, Record, Frozen, Model])
 async def test_a_value_that_nobody_has_kept_is_no_longer_examined(cls):
-    counts = []
-
     def read_all(actor):
         list(actor.entries.values())
 
-    actions = [lambda actor: actor.entries.update({key: cls() for key in range(5)}), read_all]
-    await run(
-        MemoryStore(),
-        *actions,
-        lambda actor: counts.append(len(actor.entries._watched)),
-        cls=define_class(LargeDict[int, cls]),
-    )
-    assert counts == [0]
+    async with System(store=MemoryStore()) as system:
+        ref = await system.spawn(ledger := define_class(LargeDict[int, cls]), name="ledger")
+        for action in (lambda actor: actor.entries.update({key: cls() for key in range(5)}), read_all):
+            await act(ref, ledger, action)
+        with mock.patch.object(EntryCodec, "update") as update:
+            await act(ref, ledger, id)
+    update.assert_not_called()
 
 
 class Player:
