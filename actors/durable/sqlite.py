@@ -29,6 +29,8 @@ MIGRATIONS: dict[int, str] = {
     """
 }
 """The statements that lead from each version to the next. A new file has version 0."""
+BLOB_BYTES = 1 << 20
+"""A larger state is no argument of a statement, which would be copied while no other thread can run."""
 OLDEST_SQLITE = (3, 33, 0)
 """The first version with the table ``sqlite_schema``."""
 LOCK_SECONDS = 5.0
@@ -199,15 +201,24 @@ class SqliteStore:
 
     def _select_state(self, key: str) -> Stored:
         run = self._connection.execute
-        state = run("SELECT state FROM states WHERE key = ?", (key,)).fetchone()
+        state = None
+        for (row,) in run("SELECT rowid FROM states WHERE key = ?", (key,)).fetchall():
+            with self._connection.blobopen("states", "state", row, readonly=True) as blob:
+                state = blob.read()  # Unlike a query, it copies a large state only once, and lets other threads run.
         events = run("SELECT event FROM events WHERE key = ? ORDER BY number", (key,)).fetchall()
-        return Stored(state and state[0], [event for (event,) in events])
+        return Stored(state, [event for (event,) in events])
 
     def _select_by_prefix(self, prefix: str) -> list[tuple[str, bytes]]:
         return self._connection.execute(
             "SELECT key, state FROM states WHERE key >= ? AND key < ? ORDER BY key",
             (prefix, compute_prefix_end(prefix)),
         ).fetchall()
+
+    def _write_blob(self, key: str, state: bytes) -> None:
+        insert = "INSERT OR REPLACE INTO states (key, state) VALUES (?, zeroblob(?))"
+        row = self._connection.execute(insert, (key, len(state))).lastrowid
+        with self._connection.blobopen("states", "state", row or 0) as blob:
+            blob.write(state)
 
     def _write_changes(self, changes: Sequence[Change]) -> None:
         replaced = [change for change in changes if change.state is not None]
@@ -223,5 +234,9 @@ class SqliteStore:
         with self._connection:
             execute_many("DELETE FROM events WHERE key = ?", [(change.key,) for change in replaced])
             execute_many("DELETE FROM states WHERE key = ?", erased)
-            execute_many("INSERT OR REPLACE INTO states (key, state) VALUES (?, ?)", states)
+            small = [(key, state) for key, state in states if len(state) <= BLOB_BYTES]
+            execute_many("INSERT OR REPLACE INTO states (key, state) VALUES (?, ?)", small)
+            for key, state in states:
+                if len(state) > BLOB_BYTES:
+                    self._write_blob(key, state)
             execute_many("INSERT OR REPLACE INTO events (key, number, event) VALUES (?, ?, ?)", events)
