@@ -18,6 +18,7 @@ from typing import Any
 import asyncpg
 
 from actors.durable.postgres_pool import FAILURES, TRANSIENT, ConnectionPool
+from actors.durable.postgres_states import PIECE_BYTES, SELECT_PIECES, insert_large_state, join_pieces
 from actors.durable.store import Change, Holder, Stored, compute_prefix_end
 from actors.errors import KeyRefused, LeaseLost, StoreFailed
 
@@ -69,7 +70,7 @@ class PostgresSession:
         self.lease_seconds = store.lease_seconds
         self._pool = ConnectionPool(store.url, store.options, store.lease_seconds / 4)
         self._schema = f'"{store.schema}"'
-        self._node = node
+        self._store, self._node = store, node
         self._lease_prefix = uuid.uuid4().hex  # A lease is this prefix and a number.
         self._lease_count = 0
         self._lease = ""
@@ -148,6 +149,17 @@ class PostgresSession:
         if not await self._execute(update, urgent=True):
             raise self._build_lease_lost_error()
 
+    async def _renew_from_other_loop(self) -> None:
+        """Like ``renew``, while the session's own event loop is held. That loop repeats an unfinished transaction."""
+        other = PostgresSession(self._store, self._node)
+        other._lease = self._lease
+        other._pool.open()
+        try:
+            await other._end_abandoned_transactions(f"lease = '{other._lease}'")
+            await other.renew()
+        finally:
+            other._pool.close()
+
     async def close(self) -> None:
         """End the lease, and with it all claims."""
         self._give_up_lease()
@@ -186,15 +198,12 @@ class PostgresSession:
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""
-        select = """SELECT key, NULL AS number, state FROM {0}.states WHERE key = ANY($1::text[])
-            UNION ALL SELECT key, number, event FROM {0}.events WHERE key = ANY($1::text[]) ORDER BY number"""
-        state, events = dict[str, bytes](), dict[str, list[bytes]]()
+        select = f"{SELECT_PIECES} UNION ALL SELECT key, number, event FROM {{0}}.events WHERE key = ANY($1::text[])"
+        pieces, events = dict[str, dict[int, bytes]](), dict[str, dict[int, bytes]]()
         for key, number, value in await self._fetch_rows(select, list(keys)):
-            if number is None:
-                state[key] = value
-            else:
-                events.setdefault(key, []).append(value)
-        return [Stored(state.get(key), events.get(key, [])) for key in keys]
+            (pieces if number < 0 else events).setdefault(key, {})[number] = value
+        states = {key: await join_pieces(pieces[key]) for key in pieces}
+        return [Stored(states.get(key), [event for _, event in sorted(events.get(key, {}).items())]) for key in keys]
 
     async def scan(self, prefix: str) -> list[tuple[str, bytes]]:
         """The keys that begin with ``prefix``, in order, with their states."""
@@ -223,8 +232,10 @@ class PostgresSession:
                 delete = """WITH deleted AS (DELETE FROM {0}.states WHERE key = ANY($1::text[]))
                     DELETE FROM {0}.events WHERE key = ANY($1::text[])"""
                 await connection.execute(self._format_sql(delete), replaced)
-            if states:
-                await connection.executemany(self._format_sql("INSERT INTO {0}.states VALUES ($1, $2)"), states)
+            if small := [row for row in states if len(row[1]) <= PIECE_BYTES]:
+                await connection.executemany(self._format_sql("INSERT INTO {0}.states VALUES ($1, $2)"), small)
+            for row in (row for row in states if len(row[1]) > PIECE_BYTES):
+                await insert_large_state(connection, self._schema.strip('"'), row, self.lease_seconds / 2)
             if events:
                 insert = """INSERT INTO {0}.events VALUES ($1, $2, $3)
                     ON CONFLICT (key, number) DO UPDATE SET event = excluded.event"""

@@ -7,7 +7,8 @@ system writes after its lease.
 
 import asyncio
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
 
 from actors.durable.isolation import call_for_keys, fail_waiters
 from actors.durable.journal import Journal
@@ -16,6 +17,7 @@ from actors.errors import LeaseLost, StoreFailed
 from actors.exit import MOVED, Exit
 from actors.log import log
 from actors.sharding.addresses import NodeAddresses
+from actors.sharding.held_loop import HeldLoop
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
@@ -52,6 +54,8 @@ class Claims:
         self._renewed_at = 0.0  # when the last successful renewal began
         self.lease_seconds = session.lease_seconds
         self.addresses = NodeAddresses(system.name, session, address, system.loops)
+        if hasattr(session, "_renew_from_other_loop"):  # A state in etcd is too small to hold the loop for long.
+            journal.keep_lease = HeldLoop(system, self.lease_seconds, self._renew_from_other_loop).note_progress
 
     def start(self) -> None:
         """Renew the lease from now on."""
@@ -180,7 +184,15 @@ class Claims:
                 await self._session.renew()
         except TimeoutError:
             raise StoreFailed(f"of {self._system.name}", "it does not answer") from None
-        self._renewed_at = started_at
+        self._renewed_at = max(self._renewed_at, started_at)
+
+    async def _renew_from_other_loop(self) -> None:
+        session: Any = self._session
+        lease, started_at = self._lease, self._system.clock.monotonic()
+        with suppress(StoreFailed):  # The system's own loop deals with it in its next turn.
+            if lease is not None and self._renewal is not None:
+                await session._renew_from_other_loop()
+                self._renewed_at = max(self._renewed_at, started_at if lease is self._lease else 0.0)
 
     def _end_held_actors(self, reason: str) -> None:
         claimed, self._claimed, self._pending_releases = self._claimed, {}, {}

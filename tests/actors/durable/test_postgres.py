@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import random
 from collections.abc import AsyncIterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack
 from unittest import mock
 
@@ -23,6 +25,7 @@ import asyncpg
 
 from actors.durable.postgres import PostgresSession, PostgresStore
 from actors.durable.postgres_pool import ConnectionPool
+from actors.durable.postgres_states import PIECE_BYTES
 from tests.actors.durable.postgres import url  # noqa: F401
 
 pytestmark = [
@@ -184,3 +187,25 @@ def test_a_misspelt_option_is_named():
 )
 def test_each_host_is_tried_by_itself(address, options, hosts):
     assert [(host["host"], host["port"]) for host in ConnectionPool(address, options, 1.0)._hosts] == hosts
+
+
+async def test_a_held_loop_keeps_its_lease_and_repeats_its_unfinished_transaction(session, url):  # noqa: F811
+    """SEMANTICS 22.30"""
+    other, ends = await asyncpg.connect(url), []
+    select = f"SELECT ends FROM {session._schema}.nodes"
+
+    async def hold_loop(connection):
+        ends.append(await connection.fetchval(select))
+        if len(ends) == 1:
+            with ThreadPoolExecutor(1) as thread:
+                thread.submit(asyncio.run, session._renew_from_other_loop()).result()
+
+    await session._write_under_lease(hold_loop)
+    assert ends[0] < ends[1] == await other.fetchval(select)
+    await other.close()
+
+
+async def test_states_of_any_size_are_loaded_together(session):
+    states = {f"é{size}": random.randbytes(size) for size in (1, PIECE_BYTES, PIECE_BYTES + 1, 3 * PIECE_BYTES)}
+    await session.commit([Change(key, state, [b"a", b"b"]) for key, state in states.items()])
+    assert await session.load([*states, "none"]) == [*(Stored(s, [b"a", b"b"]) for s in states.values()), Stored()]
