@@ -83,6 +83,8 @@ def define_chat(entry: str) -> type[Actor]:
             match message.action:
                 case "write":
                     self.history[message.key] = create()
+                case "fill":
+                    self.history.update((key, create()) for key in range(len(self.history), message.key))
                 case "newest":
                     return len(list(islice(reversed(self.history.values()), 20)))
                 case "scan":
@@ -143,11 +145,17 @@ class Run:
             await chat.ask(Do("newest"), None)
 
     async def run_steps(self) -> None:
-        async with self.open_chat(self._chat) as chat, self.measure("add one entry a message, with all snapshots"):
-            await self.write(chat, range(self._size))
+        due = int(self._size * EVENT_SHARE)
+        async with self.open_chat(self._chat) as chat:
+            await chat.ask(Do("fill", self._size), None)
         await self.start("start, and read the newest 20", self._chat)
         async with self.open_chat(self._chat) as chat:
+            await self.write(chat, range(due))
+        await self.start("the same, just before a snapshot", self._chat)
+        async with self.open_chat(self._chat) as chat:
             await chat.ask(Do("newest"), None)
+            async with self.measure(f"{due // 8:,} writes and a snapshot"):
+                await self.write(chat, range(due, due + due // 8))
             async with self.measure("crash, and start again"):
                 with suppress(Down):
                     await chat.ask(Do("crash"), None)
@@ -159,10 +167,6 @@ class Run:
                     await chat.ask(Do(action), None)
         migrated = type("Chat", (self._chat,), {"keep": migration(1, defaults=True)(lambda _, fields: fields)})
         await self.start("start with a migration", migrated)
-        await self.start("start from a new snapshot", migrated)
-        async with self.open_chat(migrated) as chat:
-            await self.write(chat, range(int(self._size * EVENT_SHARE)))
-        await self.start("start just before the next snapshot", migrated)
 
 
 @contextmanager

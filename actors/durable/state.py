@@ -23,7 +23,7 @@ from actors.durable.storage import require_storage
 from actors.durable.store import Change, Stored
 from actors.encoding.declared import describe_redefinition
 from actors.encoding.supplement import split_any
-from actors.errors import Unpackable
+from actors.errors import StateUnreadable, Unpackable
 from actors.log import log, warn_once
 
 MIN_EVENT_BYTES = 64 << 10
@@ -204,7 +204,7 @@ class ActorState:
         """Whether ``collect_change`` would return a change, or raise."""
         try:
             return bool(self._events or (self.reminders and self.reminders.unsaved) or self._have_fields_changed())
-        except Unpackable:
+        except Unpackable, StateUnreadable:
             return True
 
     def collect_change(self) -> Change | None:

@@ -27,7 +27,7 @@ BENCHMARKS = {
     "features": ("--scale 0.001 --rounds 1 --seconds 0.01", r"(?s)`get pods` \| \d.*Cluster: get \|", ""),
     "fork": ("--deployments 1", r"10 pods \| \d", ""),
     "growth": ("deployments", r"deployments +\d", ""),
-    "history": ("--size 300 --stores SQLite", r"pydantic \| start from a new snapshot \| \d", ""),
+    "history": ("--size 300 --stores SQLite", r"pydantic \| start with a migration \| \d", ""),
     "kubelet": ("--pods 2 --samples 1 --rounds 1", r"Job complete, s +\d", "containerd nft"),
     "idle": ("--minutes 1 --nodes 1 --runtime simulated", r"minute 1: .*\{1: \d", ""),
     "memory_bounds": ("lists-http2", r"\+\d+ MiB", ""),
