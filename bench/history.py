@@ -11,11 +11,11 @@ import logging
 import tempfile
 import time
 import uuid
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from itertools import islice
+from itertools import batched, islice
 from pathlib import Path
 from typing import Any
 
@@ -70,6 +70,13 @@ class Do(Ask[int]):
     key: int = 0
 
 
+async def visit_in_turns(keys: Iterable[int], visit: Callable[[int], object]) -> None:
+    for batch in batched(keys, 200, strict=False):
+        for key in batch:
+            visit(key)
+        await asyncio.sleep(0)
+
+
 def define_chat(entry: str) -> type[Actor]:
     cls, create = ENTRIES[entry]
 
@@ -84,16 +91,13 @@ def define_chat(entry: str) -> type[Actor]:
                 case "write":
                     self.history[message.key] = create()
                 case "fill":
-                    self.history.update((key, create()) for key in range(len(self.history), message.key))
+                    await visit_in_turns(range(message.key), lambda key: self.history.update({key: create()}))
                 case "newest":
                     return len(list(islice(reversed(self.history.values()), 20)))
                 case "scan":
                     return sum(1 for _ in self.history.values())
                 case "scan in turns":
-                    for number, key in enumerate(list(self.history)):
-                        self.history[key]
-                        if number % 200 == 0:
-                            await asyncio.sleep(0)
+                    await visit_in_turns(list(self.history), self.history.get)
                 case "crash":
                     raise RuntimeError("told to crash")
             return self.instance

@@ -105,6 +105,7 @@ class StateSaver(Saver):
                     await self._outbox.finish(self._cell.spec.stop_seconds * FINISH_SHARE)
         finally:
             self._saving_disabled = True
+            self._state.close()
             if self._outbox is not None:
                 self._outbox.close()
             if not self._is_erasing:

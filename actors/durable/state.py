@@ -165,6 +165,9 @@ class ActorState:
     def _encode_after_start(self) -> EncodedFields:
         return self._field_codec.encode() if self._actor._overrides_hook("start") else self._expected_fields
 
+    def close(self) -> None:
+        """Called when the instance has ended, and nothing is saved any more."""
+
     # Saving
 
     async def prepare_save(self) -> None:

@@ -150,6 +150,13 @@ class LargeState(ActorState):
         if not self._snapshot_bytes:  # Otherwise the first save checks a changed mapping.
             self._examine()
 
+    def close(self) -> None:
+        """Free large mappings now. The garbage collector counts objects, and does not see encoded entries."""
+        if self._snapshot_bytes + self._event_bytes >= THREAD_BYTES:
+            for name in self._large:
+                vars(self._actor).pop(name, None)
+            self._large = {}
+
     # Finding changes
 
     def _apply_event(self, event: Any, stored: bytes) -> None:
@@ -230,7 +237,7 @@ class LargeState(ActorState):
 
     def _encode_snapshot(self, snapshot: Snapshot) -> bytes:
         """A large one is left to the journal, which encodes it in a thread."""
-        mappings = {name: field.list_entries() for name, field in self._large.items()}
+        mappings = {name: self._large[name].list_entries() for name in self._fields.large}
         rest = replace(snapshot, fields=snapshot.fields | dict.fromkeys(mappings, STAND_IN))
         encode = partial(_encode_with_mappings, rest, mappings, self._max_change_bytes - CHANGE_MARGIN_BYTES)
         size = sum(map(len, rest.fields.values())) + len(rest.reminders) + sum(map(measure_entries, mappings.values()))

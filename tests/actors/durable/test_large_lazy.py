@@ -1,8 +1,10 @@
 """The entries of a ``LargeDict`` stay encoded until they are used, and much work on them leaves the event loop free."""
 
 import asyncio
+import gc
 import itertools
 import threading
+import weakref
 from collections import Counter
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -117,6 +119,25 @@ async def test_a_dict_or_value_that_the_actor_has_dropped_is_no_longer_encoded(h
     drop, clear = lambda actor: delattr(actor, "kept"), lambda actor: counts.clear()
     await perform(MemoryStore(), define_chat(), keep, drop, clear, id)
     assert not counts
+
+
+@pytest.mark.parametrize("end", ["crash", "kill", "stop"])
+async def test_a_long_history_is_freed_without_the_garbage_collector(end):
+    store, cls, values = MemoryStore(), define_chat(), []
+    await perform(store, cls, write(range(300), 1000))
+    gc.disable()
+    try:
+        async with System(store=store) as system:
+            ref = await system.spawn(cls, name="ledger", backoff=Backoff(0.001, 0.001))
+            await act(ref, cls, lambda actor: values.append(weakref.ref(actor.entries[0])))
+            if end == "crash":
+                with pytest.raises(Down):
+                    await act(ref, cls, lambda actor: 1 / 0)
+            elif end == "kill":
+                system.kill(ref)
+        assert values[0]() is None
+    finally:
+        gc.enable()
 
 
 @pytest.mark.parametrize(("has_start", "encodings"), [(False, 1), (True, 2)])
