@@ -93,7 +93,7 @@ fuzz-%: $(DEV) ## fuzz a parser for ten minutes: bodies, protobuf, patches, cel,
 bench-kubernetes: $(DEV)
 	@$(BIN)/python -m bench.kubernetes --peers "$(PEERS)" --scale $(or $(SCALE),1) $(ARGS)
 
-bench-%: $(DEV) ## run a benchmark: kubernetes, features, counts, growth, kubelet, reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, embedded_pod, rules, endpoints, router, soak, idle, stalls
+bench-%: $(DEV) ## run a benchmark: kubernetes, features, counts, growth, kubelet, reconcile, scheduler, store, api, etcd, containers, actors, history, start, embedding, embedded_pod, rules, endpoints, router, soak, idle, stalls
 	@$(BIN)/python -m bench.$* $(ARGS)
 
 # Outside suites, which need other projects' programs or source. tests/conformance/README.md describes them.
