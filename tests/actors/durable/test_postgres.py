@@ -197,6 +197,9 @@ async def test_a_held_loop_keeps_its_lease_and_repeats_its_unfinished_transactio
     async def hold_loop(connection):
         ends.append(await connection.fetchval(select))
         if len(ends) == 1:
+            waits = "SELECT wait_event_type = 'Client' FROM pg_stat_activity WHERE pid = $1"
+            while not await other.fetchval(waits, connection.get_server_pid()):
+                pass
             with ThreadPoolExecutor(1) as thread:
                 thread.submit(asyncio.run, session._renew_from_other_loop()).result()
 
