@@ -1,6 +1,5 @@
 """A ``LargeDict`` keeps every guarantee of a durable ``dict``, and a message pays only for the entries that it uses."""
 
-import asyncio
 import copy
 import operator
 import random
@@ -11,22 +10,18 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from decimal import Decimal
 from unittest import mock
-from zoneinfo import ZoneInfo
 
 import msgspec
 import pydantic
 import pytest
 
 from actors import (
-    Actor,
-    Ask,
     Backoff,
     Down,
     Durable,
     LargeDict,
     StartFailed,
     System,
-    Tell,
     Unpackable,
     migration,
     register_type,
@@ -34,60 +29,8 @@ from actors import (
 )
 from actors.durable.large.field import EntryCodec
 from actors.testing import MemoryStore
+from tests.actors.durable.ledgers import PARIS, CountingStore, Entry, Ring, act, define_class, fill, run
 from tests.e2e.releases import CURRENT_TREE, extract_release, run_python
-
-PARIS = datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Paris"))
-
-
-class Act(Ask[None]):
-    number: int
-
-
-class Ring(Tell):
-    pass
-
-
-class Entry(msgspec.Struct, gc=False):
-    amount: int = 0
-    notes: list[int] = []
-
-
-class CountingStore(MemoryStore):
-    written = 0
-
-    async def commit(self, changes):
-        self.written += sum(len(change.state or b"") + sum(map(len, change.events)) for change in changes)
-        await super().commit(changes)
-
-
-def define_class(annotation=LargeDict[int, Entry], **members):
-    """Its actors call the function that ``Act`` names by its position."""
-
-    async def receive(self, message: Act | Ring):
-        if isinstance(message, Act) and asyncio.iscoroutine(result := self.actions[message.number](self)):
-            await result
-
-    annotations = {"entries": Durable[annotation], "count": Durable[int]}
-    return type("Ledger", (Actor,), {"__annotations__": annotations, "actions": [], "receive": receive, **members})
-
-
-async def act(ref, cls, action, **options):
-    cls.actions.append(action)
-    await ref.ask(Act(len(cls.actions) - 1), 60.0, **options)
-
-
-async def run(store, *actions, cls=None):
-    """Start an instance, perform ``actions``, and return a copy of the entries."""
-    cls, shown = cls or define_class(), []
-    async with System(store=store) as system:
-        ledger = await system.spawn(cls, name="ledger")
-        for action in (*actions, lambda actor: shown.append(copy.deepcopy(dict(actor.entries)))):
-            await act(ledger, cls, action)
-    return shown[0]
-
-
-def fill(count):
-    return lambda actor: actor.entries.update({key: Entry(key) for key in range(count)})
 
 
 def peek(entries):

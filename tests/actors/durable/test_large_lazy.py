@@ -21,7 +21,7 @@ from actors import Backoff, Down, LargeDict, StartFailed, StateUnreadable, Syste
 from actors.durable.large.signature import compute_signature
 from actors.durable.large.state import MIN_EVENT_COUNT
 from actors.testing import MemoryStore
-from tests.actors.durable.test_large import PARIS, CountingStore, Entry, act, define_class, fill, run
+from tests.actors.durable.ledgers import PARIS, CountingStore, Entry, act, define_class, fill, run
 from tests.e2e.releases import CURRENT_TREE, extract_release, run_python
 
 counts = Counter()
