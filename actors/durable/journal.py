@@ -14,9 +14,25 @@ from actors.log import log
 NOTIFICATIONS_PER_TURN = 256
 """How many actors are notified of a commit, or get their state, before the event loop runs other callbacks."""
 UNUSED_KEY = "//unused"
+THREAD_BYTES = 256 << 10
+"""From this size on, work on a whole state may take longer than the event loop should wait."""
 
 CommitCallback = Callable[[StoreFailed | None], object]
 """Called when a change is stored, or with the reason why it is not."""
+
+
+class DeferredState:
+    """Stands for a large ``Change.state`` of about ``size`` bytes. The journal encodes it before a store gets it."""
+
+    def __init__(self, size: int, encode: Callable[[], bytes]) -> None:
+        self._size = size
+        self._encode = encode
+
+    def __len__(self) -> int:
+        return self._size
+
+    def __bytes__(self) -> bytes:
+        return self._encode()
 
 
 class JournalEntry:
@@ -83,6 +99,9 @@ class Journal:
         """With a shared store, this is awaited before a key or a prefix is read; see ``sharding.adoption``."""
         self.lease = 1
         """The number of the lease in a shared store. States loaded under an earlier one are not saved any more."""
+        self.keep_lease: Callable[[], None] = lambda: None
+        """To be called at each step of work that holds the event loop, and that the library cannot interrupt."""
+        self._thread_turns = {False: asyncio.Lock(), True: asyncio.Lock()}
 
     async def open(self) -> None:
         """Open the store. Raises ``StoreFailed``."""
@@ -110,6 +129,17 @@ class Journal:
         if self._loader is None or self._loader.done():
             self._loader = self._loops.start("loads", self._run_pending_loads, "load the state of actors")
         return await asyncio.shield(self._loads[key])
+
+    async def compute[T](self, size: int, function: Callable[[], T], *, is_slow: bool = False) -> T:
+        """Call ``function``, in a thread if it works on a state of a large ``size``, so that the lease is renewed.
+
+        Each such thread competes with the event loop for the interpreter, so they take turns. Functions that may take
+        many seconds have their own queue.
+        """
+        if size < THREAD_BYTES or hasattr(asyncio.get_running_loop(), "wall_time"):  # Virtual time has no threads.
+            return function()
+        async with self._thread_turns[is_slow]:
+            return await asyncio.to_thread(function)
 
     async def _check_name(self, key: str) -> None:
         """Refuse a key that belongs to this system, if the next run would probably look for it under another name."""
@@ -227,6 +257,10 @@ class Journal:
         """Commit ``entries`` together, or each by itself if that fails: the error may be in one of them."""
         failure: StoreFailed | None = None
         try:
+            for entry in entries:
+                state: object = entry.change.state
+                if type(state) is DeferredState:
+                    entry.change.state = await self.compute(len(state), state.__bytes__)
             await self._store.commit([change for entry in entries for change in entry.list_changes()])
         except BaseException as error:
             failure = convert_failure(error)

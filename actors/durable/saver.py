@@ -8,6 +8,7 @@ import asyncio
 import math
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from actors._core.asks import OK
@@ -61,6 +62,7 @@ class StateSaver(Saver):
         self._storage, self._journal = storage, storage.journal
         self._lease = self._journal.lease
         self._state = _choose_state_class(fields)(cell, self._key, actor, fields, self._create_reminders)
+        self._is_large = bool(fields.large)
         self._mark: WakeupMark | None = None  # created on first use
         self._replies: Replies | None = None  # only if there are asks with IDs
         self._outbox: Outbox | None = None  # only if the actor has posted messages
@@ -103,6 +105,7 @@ class StateSaver(Saver):
                     await self._outbox.finish(self._cell.spec.stop_seconds * FINISH_SHARE)
         finally:
             self._saving_disabled = True
+            self._state.close()
             if self._outbox is not None:
                 self._outbox.close()
             if not self._is_erasing:
@@ -122,9 +125,10 @@ class StateSaver(Saver):
         self._handling = True
         try:
             if stored.events and any(event.startswith(REPLY_EVENT_PREFIXES) for event in stored.events):
-                self._state.restore(self.require_replies().restore(stored))
+                restore = partial(self.require_replies().restore, stored)
+                await self._state.restore(await self._journal.compute(sum(map(len, stored.events)), restore))
             else:
-                self._state.restore(stored)
+                await self._state.restore(stored)
         except Exception as error:
             if stored.state is None and not stored.events:
                 raise
@@ -271,6 +275,8 @@ class StateSaver(Saver):
 
     async def commit(self) -> None:
         """Save, and wait until everything is stored. Raises ``StoreFailed``."""
+        if self._is_large and not self._saving_disabled:
+            await self._state.prepare_save()
         if self._erase_pending:
             await self._require_erasure().find_remains(LISTING_SECONDS)
         entry = self.save()
@@ -413,6 +419,8 @@ class StateSaver(Saver):
             if result.__class__ is Later and result.to is None:
                 return self._defer_reply(result, delivery, frame)
             self._finish_delivery(delivery, frame)
+            if self._is_large:
+                await self._state.prepare_save()
             if self._erase_pending:
                 await self._require_erasure().find_remains(LISTING_SECONDS)
             return await self._save_and_reply(frame, result)

@@ -1,189 +1,260 @@
-"""The state of an actor with a ``LargeDict``. A save appends what has changed, instead of writing all fields."""
+"""The state of an actor with a ``LargeDict``. A save appends what has changed, instead of writing all fields.
 
+A start leaves the entries encoded if the last stored change has the signature of its class. Otherwise it loads each
+mapping as a ``dict``, which migrates and checks all entries, and adds the defaults that they lack.
+"""
+
+from collections.abc import Buffer, Callable, Collection
+from contextlib import suppress
 from functools import partial
-from typing import Any, get_args
-from uuid import UUID
+from typing import Any, cast, get_args
 
 import msgspec
+from msgspec.structs import replace
 
-from actors.durable.large.changes import Changes, EntryChanges, join_entries, split_entries
-from actors.durable.large.mapping import LargeDict
-from actors.durable.large.references import is_exposed, is_shared
+from actors._core.cell import Cell
+from actors.durable.field_codec import decode_named
+from actors.durable.fields import DurableFields
+from actors.durable.journal import THREAD_BYTES, DeferredState
+from actors.durable.large.changes import Changes, EntryChanges, decode_changes, merge_changes
+from actors.durable.large.entries import Entry, join_entries, join_in_pieces, join_keys, measure_entries, split_entries
+from actors.durable.large.field import EntryCodec, LargeField
+from actors.durable.large.signature import compute_signature
 from actors.durable.migrations.loading import Loaded
-from actors.durable.snapshot import EncodedFields
-from actors.durable.state import CHANGES, MIN_EVENT_BYTES, ActorState
+from actors.durable.reminders import Reminders
+from actors.durable.snapshot import EncodedFields, Notes, Snapshot, encode_snapshot, extract_fields, insert_fields
+from actors.durable.state import CHANGE_MARGIN_BYTES, CHANGES, MIN_EVENT_BYTES, ActorState, Contents, read_contents
 from actors.durable.store import Change, Stored
 from actors.encoding.supplement import unwrap
 from actors.errors import Unpackable
 
-PLAIN_KEYS = (str, int, bytes, UUID)
-"""Equal keys of these types have the same encoding."""
-MAX_APPENDED_ENTRIES = 64
-"""If a message changes more entries, and a quarter of all, a snapshot is cheaper."""
+EVENT_OVERHEAD_BYTES = 4 << 10
+"""What an event counts toward the next snapshot besides its size, because a start spends more time on an event.
 
-Versions = dict[bytes, tuple[bytes, bytes]]
-"""The stored and the known form of each entry that has data which the class does not know, by its encoded key."""
+Snapshots thus add no more to a message than a page, which a database writes for a commit in any case.
+"""
+MIN_EVENT_COUNT = 2048
+"""A start reads this many events so quickly that their overhead does not count."""
+DEFERRED_BYTES = 2 << 20
+"""From this size on, the size of a snapshot is only estimated when it is saved. No state in etcd is as large."""
+STAND_IN = b"\xc0"
+"""A nil, which takes the place of a mapping in a snapshot until that snapshot is encoded."""
+
+Tables = dict[str, dict[Any, Entry]]
+"""The stored entries of each mapping, by their decoded keys."""
 
 
 class LargeState(ActorState):
-    """Loading, migrations and snapshots see each mapping as a ``dict``. Recorded events are stored as their effects."""
+    """Recorded events are stored as their effects."""
 
-    def restore(self, stored: Stored) -> None:
-        super().restore(stored)
-        self._needs_snapshot = stored.state is None or self._has_stored_events or self._has_notes
+    def __init__(
+        self, cell: Cell, key: str, actor: Any, fields: DurableFields, create_reminders: Callable[[], Reminders]
+    ) -> None:
+        super().__init__(cell, key, actor, fields, create_reminders)
+        self._path = cell.path
+        self._signature = compute_signature({name: fields.types[name] for name in fields.large})
+        self._large: dict[str, LargeField] = {}
+        self._owes_signature = False  # whether even a read stores it, to spare the next start a long check
+
+    # Loading
+
+    async def restore(self, stored: Stored) -> None:
+        size = len(stored.state or b"") + sum(map(len, stored.events))
+        contents, tables = await self._journal.compute(size, partial(self._read, stored))
+        if tables is not None:
+            self._load_encoded(contents, tables)
+        elif contents.events:  # They are from a time without a ``LargeDict``, and ``apply`` may need the event loop.
+            self._load_decoded(contents)
+        else:
+            await self._journal.compute(size, partial(self._load_decoded, contents), is_slow=True)
+            self._owes_signature = size >= THREAD_BYTES and self._loaded == Loaded() and self._may_sign()
+        self._needs_snapshot |= stored.state is None or self._has_stored_events or contents.snapshot.notes is not None
         self._needs_snapshot |= self._loaded != Loaded()  # Changes cannot build on what only the start has added.
-        self._other_names = [name for name in self._fields.types if name not in self._fields.large]
-        self._mappings: dict[str, LargeDict[Any, Any]] = {}
-        self._loose: set[str] = set()  # the mappings that are made of a dict which the application may still have
-        self._versions: dict[str, Versions | None] = {}
-        self._has_failed = False  # whether the last save has raised, after it had forgotten what has changed
-        self._adopt_mappings(self._fields.large, are_unused=stored.state is not None and not self._has_stored_events)
+        self._finish_restore(contents)
+
+    def _read(self, stored: Stored) -> tuple[Contents, Tables | None]:
+        """Also returns the entries, if they can stay encoded."""
+        if stored.state is not None and stored.events:
+            state, parts = extract_fields(stored.state, self._fields.large, STAND_IN)
+            contents = read_contents(Stored(state, stored.events))
+            contents.snapshot_bytes = len(stored.state)
+            if self._is_signed(contents) and (tables := self._extract_entries(contents, parts)) is not None:
+                return contents, tables
+        return read_contents(stored), None
+
+    def _is_signed(self, contents: Contents) -> bool:
+        snapshot = contents.snapshot
+        if contents.events or snapshot.number != self._fields.number or (snapshot.notes and snapshot.notes.original):
+            return False
+        return bool(contents.changes) and decode_changes(contents.changes[-1]).signature == self._signature
+
+    def _extract_entries(self, contents: Contents, parts: dict[str, tuple[Buffer, Buffer]]) -> Tables | None:
+        """None if a mapping is missing, as after an edit of the store, or if two of its keys are equal."""
+        fields, tables = contents.snapshot.fields, {}
+
+        def split(name: str) -> list[Entry]:
+            return split_entries(*(parts[name] if fields[name] == STAND_IN else unwrap(fields[name])))
+
+        changed, contents.changes = merge_changes(contents.snapshot, contents.changes, split), []
+        for name in self._fields.large:
+            if name not in fields:
+                return None
+            entries = changed.pop(name) if name in changed else split(name)
+            if len(keys := self._decode_keys(name, entries)) != len(entries):
+                return None
+            tables[name], fields[name] = dict(zip(keys, entries, strict=True)), STAND_IN
+        fields |= {name: join_entries(entries) for name, entries in changed.items()}
+        return tables
+
+    def _decode_keys(self, name: str, entries: Collection[Entry]) -> Collection[Any]:
+        key_type: Any = get_args(self._fields.types[name])[0]
+        typed = self._codec.get_typed_codec(dict[key_type, None], self._field_codec.types[name].subject)
+        body = join_keys(entries, with_supplement=typed.needs_supplement)
+        keys: Collection[Any] = decode_named(name, typed, unwrap(body))
+        return keys
+
+    def _load_encoded(self, contents: Contents, tables: Tables) -> None:
+        for name, entries in tables.items():
+            self._add_field(name, entries).set_encoded()
+        self._load_fields(contents)
+        for name in tables:
+            self._field_codec.reveal_defaults(name)  # A signed state has none that this class does not declare.
+
+    def _load_decoded(self, contents: Contents) -> None:
+        self._load_fields(contents)
+        is_unused = not (contents.is_new or contents.events)
+        for name in self._fields.large:
+            try:
+                self._field_codec.prepare({name: self._expected_fields[name]})
+            except Unpackable:  # ``start`` may still replace the value, and the first save reports it otherwise.
+                self._add_field(name, {})
+            else:
+                entries = self._index_decoded(name)
+                self._add_field(name, entries).adopt_stored(is_unused=is_unused and name in contents.snapshot.fields)
+            del self._expected_fields[name]
+
+    def _index_decoded(self, name: str) -> dict[Any, Entry]:
+        keys, (stored, known) = getattr(self._actor, name), self._field_codec.get_versions(name)
+        if len(entries := split_entries(*unwrap(stored))) != len(keys):  # Two stored keys are equal for this class.
+            entries, self._needs_snapshot = split_entries(*unwrap(known)), True
+        return dict(zip(keys, entries, strict=True))
+
+    def _add_field(self, name: str, entries: dict[Any, Entry]) -> LargeField:
+        self._field_codec.detach(name, STAND_IN)
+        codec = EntryCodec(self._field_codec, name, self._path, self._journal.keep_lease)
+        self._large[name] = LargeField(self._actor, name, self._fields.types[name], codec, entries)
+        return self._large[name]
 
     def check_fields(self) -> None:
-        names = self._other_names if self._snapshot_bytes else None  # The first save checks a changed mapping.
-        self._field_codec.prepare(self._field_codec.encode(names))
+        self._field_codec.prepare(self._encode_after_start())
+        if not self._snapshot_bytes:  # Otherwise the first save checks a changed mapping.
+            self._examine()
+
+    def close(self) -> None:
+        """Free large mappings now. The garbage collector counts objects, and does not see encoded entries."""
+        if self._snapshot_bytes + self._event_bytes >= THREAD_BYTES:
+            for name in self._large:
+                vars(self._actor).pop(name, None)
+            self._large = {}
+
+    # Finding changes
 
     def _apply_event(self, event: Any, stored: bytes) -> None:
         self._actor.apply(event)
 
     def _have_fields_changed(self) -> bool:
-        if self._is_replaced() or self._list_changed_fields():
-            return True
-        return any(mapping._removed or self._list_changed_entries(name) for name, mapping in self._mappings.items())
-
-    def collect_change(self) -> Change | None:
-        is_replaced, fields = self._is_replaced(), self._list_changed_fields()
-        unchanged = {name: self._expected_fields[name] for name in self._other_names if name not in fields}
-        self._field_codec.check_classes(unchanged, only_assigned=True)
-        self._has_failed = True
-        change = self._collect_entries(fields, is_replaced=is_replaced)
-        self._has_failed = False
-        return change
-
-    def _collect_entries(self, fields: EncodedFields, *, is_replaced: bool) -> Change | None:
-        self._adopt_mappings(self._fields.large if is_replaced else list(self._loose))
-        entries = {name: self._list_changed_entries(name) for name in self._mappings}
-        removed = {name: mapping._removed for name, mapping in self._mappings.items()}
-        changed = [name for name in entries if entries[name] or removed[name]]
-        for name, mapping in self._mappings.items():
-            watched = mapping._watched | entries[name]
-            mapping._watched = {key: body for key, body in watched.items() if is_exposed(mapping._data, key)}
-            mapping._removed = []
-            if removed[name] and (versions := self._get_versions(name)):
-                for key in removed[name]:
-                    versions.pop(self._codec.encode_raw(key), None)
-        if not (is_replaced or fields or changed or (self.reminders and self.reminders.unsaved)):
-            snapshot = self._loaded.before_reply
-            return None if snapshot is None else self._collect_start_change(snapshot)
-        if (
-            is_replaced
-            or self._needs_snapshot
-            or any(self._needs_rewrite(name, len(entries[name])) for name in changed)
-        ):
-            return self.collect_snapshot()
-        self._expected_fields |= fields
-        stored_fields = self._field_codec.prepare(fields)
-        changes = Changes(
-            {name: stored_fields[name] for name in fields},
-            {name: self._encode_changes(name, removed[name], entries[name]) for name in changed},
-        )
-        change = self.collect_reminder_change([msgspec.msgpack.encode((CHANGES, changes))] if fields or changed else [])
-        # A snapshot is also due before the state could outgrow one change of the store, which then refuses it.
-        limit = min(max(MIN_EVENT_BYTES, self._snapshot_bytes), self._max_change_bytes - self._snapshot_bytes)
-        return self.collect_snapshot() if self._event_bytes > limit else change
-
-    def collect_snapshot(self) -> Change:
-        """The unknown data of each entry is that of its last change, not that of the last snapshot."""
-        for name, versions in self._versions.items():
-            if versions is not None and len(set(self._field_codec.get_versions(name))) > 1:
-                self._field_codec.set_versions(name, *_join_versions(versions))
-        self._versions.clear()
-        return super().collect_snapshot()
-
-    # Finding changes
-
-    def _is_replaced(self) -> bool:
-        """Whether a mapping has changed in a way that its entries do not show."""
-        if self._has_failed or any(getattr(self._actor, name) is not known for name, known in self._mappings.items()):
-            return True
-        return any(self._field_codec.encode([name])[name] != self._expected_fields[name] for name in self._loose)
+        return bool(self._examine() or self._list_changed_fields())
 
     def _list_changed_fields(self) -> EncodedFields:
-        fields = self._field_codec.encode(self._other_names)
+        fields = self._field_codec.encode()
         return {name: body for name, body in fields.items() if body != self._expected_fields[name]}
 
-    def _list_changed_entries(self, name: str) -> dict[Any, bytes]:
-        mapping = self._mappings[name]
-        current = {key: self._encode_entry(name, key, mapping._data[key]) for key in mapping._watched}
-        return {key: body for key, body in current.items() if body != mapping._watched[key]}
+    def _adopt_mappings(self) -> None:
+        for field in self._large.values():  # All come first, because two fields may have swapped their mappings.
+            field.release()
+        for field in self._large.values():
+            field.adopt()
 
-    def _encode_entry(self, name: str, key: Any, value: Any) -> bytes:
-        return self._field_codec.encode_value(name, {key: value})
+    def _examine(self) -> list[str]:
+        """The names of the mappings that have unsaved changes. Raises ``Unpackable``."""
+        self._adopt_mappings()
+        for field in self._large.values():
+            field.examine()
+        return [name for name, field in self._large.items() if field.has_changes()]
 
-    def _adopt_mappings(self, names: list[str], *, are_unused: bool = False) -> None:
-        """Follow the mappings that the fields hold now. With ``are_unused``, nothing else refers to their values."""
-        for name in self._mappings.keys() & names:
-            self._mappings[name]._encode_entry = None
-            self._loose.discard(name)
-        for name in names:
-            mapping = self._mappings[name] = self._require_mapping(name)
-            data, key_types = mapping._data, get_args(self._fields.types[name])[:1]
-            mapping._key_type, mapping._keys = key_types[0] if key_types and key_types[0] in PLAIN_KEYS else None, None
-            mapping._encode_entry, mapping._removed = partial(self._encode_entry, name), []
-            exposed = () if are_unused else filter(partial(is_exposed, data), data)
-            mapping._watched = {key: self._encode_entry(name, key, data[key]) for key in exposed}
-            del data, exposed
-            if is_shared(mapping, "_data"):
-                self._loose.add(name)
+    # Saving
 
-    def _require_mapping(self, name: str) -> LargeDict[Any, Any]:
-        mapping = getattr(self._actor, name)
-        if type(mapping) is dict:  # A subclass could add entries unnoticed, as a ``defaultdict`` does.
-            data, mapping = mapping, LargeDict()
-            mapping._data = data
-            setattr(self._actor, name, mapping)
-        if not isinstance(mapping, LargeDict) or mapping._encode_entry is not None:
-            cause = f"expected a plain dict, or a LargeDict that no other field holds, found a {type(mapping).__name__}"
-            raise Unpackable(type(self._actor).__qualname__, name, cause)
-        return mapping
+    async def prepare_save(self) -> None:
+        if any(field.is_busy() for field in self._large.values()):
+            with suppress(Unpackable):  # The save reports it.
+                self._adopt_mappings()
+                for field in self._large.values():
+                    await field.examine_in_turns()
 
-    # Encoding changes
+    def _is_snapshot_due(self, added_bytes: int) -> bool:
+        """It is also due before the state could outgrow one change of the store, which then refuses it."""
+        size, event_bytes = self._snapshot_bytes, self._event_bytes + added_bytes
+        if event_bytes > min(max(MIN_EVENT_BYTES, size), self._max_change_bytes - size):
+            return True
+        return self._event_count > MIN_EVENT_COUNT and event_bytes + self._event_count * EVENT_OVERHEAD_BYTES > size
 
-    def _get_versions(self, name: str) -> Versions | None:
-        if name not in self._versions:
-            self._versions[name] = _pair_versions(*self._field_codec.get_versions(name))
-        return self._versions[name]
+    def collect_change(self) -> Change | None:
+        fields = self._list_changed_fields()
+        unchanged = {name: body for name, body in self._expected_fields.items() if name not in fields}
+        self._field_codec.check_classes(unchanged, only_assigned=True)
+        changed = self._examine()
+        if not (fields or changed or (self.reminders and self.reminders.unsaved)):
+            if (snapshot := self._loaded.before_reply) is not None:
+                return self._collect_start_change(snapshot)
+            return self.collect_reminder_change([self._encode_changes({}, {})]) if self._owes_signature else None
+        if self._needs_snapshot or any(self._large[name].needs_rewrite() for name in changed):
+            return self.collect_snapshot()
+        events = []
+        if fields or changed:
+            stored = self._field_codec.prepare(fields)
+            mappings = {name: self._large[name].encode_changes() for name in changed}
+            events.append(self._encode_changes({name: stored[name] for name in fields}, mappings))
+        if self._is_snapshot_due(sum(map(len, events))):
+            return self.collect_snapshot()
+        self._expected_fields |= fields
+        for name in changed:
+            self._field_codec.reveal_defaults(name)
+            self._large[name].mark_saved()
+        return self.collect_reminder_change(events)
 
-    def _needs_rewrite(self, name: str, changed_count: int) -> bool:
-        is_bulk = changed_count > max(MAX_APPENDED_ENTRIES, len(self._mappings[name]) // 4)
-        return self._get_versions(name) is None or is_bulk
+    def collect_snapshot(self) -> Change:
+        for name in self._examine():
+            self._field_codec.reveal_defaults(name)
+        return super().collect_snapshot()
 
-    def _encode_changes(self, name: str, removed: list[Any], entries: dict[Any, bytes]) -> EntryChanges:
-        data, versions = self._mappings[name]._data, self._versions[name] or {}
-        changes = EntryChanges(list(map(self._codec.encode_raw, removed)), [])
-        for key, body in entries.items():
-            earlier = versions.get(self._codec.encode_raw(key)) if versions else None
-            changes.entries.append(self._field_codec.prepare_value(name, {key: data[key]}, body, earlier))
-            if earlier is not None:
-                versions[self._codec.encode_raw(key)] = changes.entries[-1], body
-        return changes
+    def _replace_state(self, snapshot: Snapshot) -> Change:
+        change = super()._replace_state(snapshot)
+        for field in self._large.values():
+            field.mark_saved()
+        if self._may_sign():
+            change.events = self.collect_reminder_change([self._encode_changes({}, {})]).events
+        return change
+
+    def _encode_snapshot(self, snapshot: Snapshot) -> bytes:
+        """A large one is left to the journal, which encodes it in a thread."""
+        mappings = {name: self._large[name].list_entries() for name in self._fields.large}
+        rest = replace(snapshot, fields=snapshot.fields | dict.fromkeys(mappings, STAND_IN))
+        encode = partial(_encode_with_mappings, rest, mappings, self._max_change_bytes - CHANGE_MARGIN_BYTES)
+        size = sum(map(len, rest.fields.values())) + len(rest.reminders) + sum(map(measure_entries, mappings.values()))
+        return encode() if size < DEFERRED_BYTES else cast(bytes, DeferredState(size, encode))
+
+    def _may_sign(self) -> bool:
+        """A start that leaves the entries encoded could not tell the defaults of other classes from its own."""
+        return not any(map(self._field_codec.has_hidden_defaults, self._large))
+
+    def _encode_changes(self, fields: EncodedFields, mappings: dict[str, EntryChanges]) -> bytes:
+        self._owes_signature = False
+        signature = self._signature if self._may_sign() else b""
+        return msgspec.msgpack.encode((CHANGES, Changes(fields, mappings, signature)))
 
 
-def _join_versions(versions: Versions) -> list[bytes]:
-    """The stored and the known form of a mapping that has only these entries."""
-    sides = ([split_entries(pair[side]) for pair in versions.values()] for side in (0, 1))
-    return [join_entries({key: entry for part in parts for key, entry in part.items()}) for parts in sides]
-
-
-def _pair_versions(stored: bytes, known: bytes) -> Versions | None:
-    """None if the class encodes the stored keys in another way, so that a change could not name them."""
-    if unwrap(stored)[0] == unwrap(known)[0]:
-        return {}
-    stored_entries, known_entries = split_entries(stored), split_entries(known)
-    if stored_entries.keys() != known_entries.keys():
-        return None
-    return {
-        key: (join_entries({key: entry}), join_entries({key: known_entries[key]}))
-        for key, entry in stored_entries.items()
-        if entry.value != known_entries[key].value
-    }
+def _encode_with_mappings(snapshot: Snapshot, mappings: dict[str, list[Entry]], max_bytes: float) -> bytes:
+    if snapshot.notes in (None, Notes()):
+        return insert_fields(encode_snapshot(snapshot), {name: join_in_pieces(mappings[name]) for name in mappings})
+    fields = snapshot.fields | {name: join_entries(entries) for name, entries in mappings.items()}
+    return encode_snapshot(replace(snapshot, fields=fields), max_bytes)

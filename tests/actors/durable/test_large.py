@@ -1,6 +1,5 @@
 """A ``LargeDict`` keeps every guarantee of a durable ``dict``, and a message pays only for the entries that it uses."""
 
-import asyncio
 import copy
 import operator
 import random
@@ -10,82 +9,35 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
 from decimal import Decimal
-from zoneinfo import ZoneInfo
+from unittest import mock
 
 import msgspec
 import pydantic
 import pytest
 
 from actors import (
-    Actor,
-    Ask,
     Backoff,
     Down,
     Durable,
     LargeDict,
     StartFailed,
     System,
-    Tell,
     Unpackable,
     migration,
     register_type,
     unlimited,
 )
+from actors.durable.large.field import EntryCodec
 from actors.testing import MemoryStore
+from tests.actors.durable.ledgers import PARIS, CountingStore, Entry, Ring, act, define_class, fill, run
 from tests.e2e.releases import CURRENT_TREE, extract_release, run_python
 
-PARIS = datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Paris"))
 
-
-class Act(Ask[None]):
-    number: int
-
-
-class Ring(Tell):
-    pass
-
-
-class Entry(msgspec.Struct, gc=False):
-    amount: int = 0
-    notes: list[int] = []
-
-
-class CountingStore(MemoryStore):
-    written = 0
-
-    async def commit(self, changes):
-        self.written += sum(len(change.state or b"") + sum(map(len, change.events)) for change in changes)
-        await super().commit(changes)
-
-
-def define_class(annotation=LargeDict[int, Entry], **members):
-    """Its actors call the function that ``Act`` names by its position."""
-
-    async def receive(self, message: Act | Ring):
-        if isinstance(message, Act) and asyncio.iscoroutine(result := self.actions[message.number](self)):
-            await result
-
-    annotations = {"entries": Durable[annotation], "count": Durable[int]}
-    return type("Ledger", (Actor,), {"__annotations__": annotations, "actions": [], "receive": receive, **members})
-
-
-async def act(ref, cls, action, **options):
-    cls.actions.append(action)
-    await ref.ask(Act(len(cls.actions) - 1), 60.0, **options)
-
-
-async def run(store, *actions, cls=None):
-    """Start an instance, perform ``actions``, and return a copy of the entries."""
-    cls, shown = cls or define_class(), []
-    async with System(store=store) as system:
-        ledger = await system.spawn(cls, name="ledger")
-        for action in (*actions, lambda actor: shown.append(copy.deepcopy(dict(actor.entries)))):
-            await act(ledger, cls, action)
-    return shown[0]
-
-
-def fill(count):
-    return lambda actor: actor.entries.update({key: Entry(key) for key in range(count)})
+def peek(entries):
+    """The contents, without a lookup, which would help the mapping."""
+    if not isinstance(entries, LargeDict):
+        return entries
+    return {key: item if type(item) is Entry else entries._decode(key, item) for key, item in entries._data.items()}
 
 
 async def compare_with_dict(store, seed, steps):
@@ -118,7 +70,7 @@ async def compare_with_dict(store, seed, steps):
 
                 def action(actor, options=(changes, crashes, counts, reminds, shown)):
                     changes, crashes, counts, reminds, shown = options
-                    entries = getattr(actor.entries, "_data", actor.entries)  # A lookup would help the mapping.
+                    entries = peek(actor.entries)
                     shown.append((copy.deepcopy(list(entries.items())), actor.count))
                     for kind, key in changes:
                         change(actor.entries, kind, key)
@@ -216,19 +168,16 @@ async def test_a_change_through_the_kept_attribute_dict_of_a_value_is_saved(cls)
 
 @pytest.mark.parametrize("cls", [Entry, Record, Frozen, Model])
 async def test_a_value_that_nobody_has_kept_is_no_longer_examined(cls):
-    counts = []
-
     def read_all(actor):
         list(actor.entries.values())
 
-    actions = [lambda actor: actor.entries.update({key: cls() for key in range(5)}), read_all]
-    await run(
-        MemoryStore(),
-        *actions,
-        lambda actor: counts.append(len(actor.entries._watched)),
-        cls=define_class(LargeDict[int, cls]),
-    )
-    assert counts == [0]
+    async with System(store=MemoryStore()) as system:
+        ref = await system.spawn(ledger := define_class(LargeDict[int, cls]), name="ledger")
+        for action in (lambda actor: actor.entries.update({key: cls() for key in range(5)}), read_all):
+            await act(ref, ledger, action)
+        with mock.patch.object(EntryCodec, "update") as update:
+            await act(ref, ledger, id)
+    update.assert_not_called()
 
 
 class Player:
