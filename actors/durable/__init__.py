@@ -3,7 +3,7 @@
 Modules in reading order:
 
 - One actor: ``fields`` (finds the durable fields of a class), ``key`` (where the state is stored),
-  ``saver`` (the interceptor that loads, saves after each message and holds replies back),
+  ``keeper`` (loads, writes and erases the state), ``saver`` (saves after each message, and holds replies back),
   ``state`` (snapshots and events), ``initial`` (the values of a new actor), ``snapshot`` (the stored form),
   ``field_codec`` (encodes the fields), ``read_back`` (refuses values that would not be read back),
   ``lookalikes`` (refuses declarations that store nothing), ``erasure`` (deletes descendants and ``subscriptions``).

@@ -201,7 +201,7 @@ class Inbox:
                 Outcome.BUSY, f"the reminders and channels of {self._cell.path} fill their part of its state"
             )
         now = self._cell.system.clock.monotonic()
-        ticket, _ = self._tickets.pop(channel, None) or (os.urandom(8), now)
+        ticket, _ = self._tickets.pop(channel, (os.urandom(8), now))
         while self._tickets and (oldest := next(iter(self._tickets.items())))[1][1] < now - TICKET_SECONDS:
             del self._tickets[oldest[0]]
         self._tickets[channel] = ticket, now
