@@ -1,7 +1,8 @@
 """Durable transfers between accounts over HTTP, beside Restate and DBOS: ``python -m bench.actors.transfers``.
 
 A transfer counts when its credit can be read. The peers get their environments under ``.cache/``, and Restate's server
-comes from npm. The servers listen on the loopback ports 5122, 8080, 9070 and 9080.
+comes from npm. The servers listen on the loopback ports 5122, 8080, 9070 and 9080. Restate asks GitHub for its
+latest version, unless you run this program in a network namespace.
 """
 
 import argparse

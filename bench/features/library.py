@@ -50,6 +50,11 @@ class Note(Tell):
     entries: tuple[Entry, ...] = ()
 
 
+class Spread(Ask[None]):
+    size: int
+    receivers: int
+
+
 class Count(Streamed[int]):
     end: int
 
@@ -90,6 +95,24 @@ class Counter(Actor):
             return None if isinstance(message, Fill) else 0
         self.total += 1
         return self.total
+
+
+class Relay(Actor):
+    """Posts notes to the keys of ``relays``, or receives them."""
+
+    total: Durable[int] = 0
+    arrivals: ClassVar[asyncio.Semaphore]
+
+    def __init__(self, key: str) -> None:
+        pass
+
+    async def receive(self, message: Spread | Note) -> None:
+        if isinstance(message, Note):
+            self.total += 1
+            self.arrivals.release()
+            return
+        for number in range(message.size):
+            self.context.post(self.context.system.ref("relays").of(number % message.receivers), Note())
 
 
 class Worker(Actor):
@@ -146,6 +169,16 @@ async def prepare_keys(system: System, size: int) -> Operation:
     for start in range(0, size, SMALL):
         await asyncio.gather(*(counters.of(str(key)).ask(Write(0)) for key in range(start, start + SMALL)))
     return lambda key: counters.of(str(key)).ask(Write(key))
+
+
+async def prepare_posts(receivers: int, system: System, size: int) -> Operation:
+    async def post_and_wait(key: int) -> None:
+        await relays.of("sender").ask(Spread(size, receivers), TIMEOUT_SECONDS)
+        for _ in range(size):
+            await Relay.arrivals.acquire()
+
+    relays, Relay.arrivals = await system.spawn(Keyed(Relay), name="relays"), asyncio.Semaphore(0)
+    return post_and_wait
 
 
 async def prepare_asks(cls: type[Actor], system: System, size: int) -> Operation:
@@ -253,6 +286,8 @@ ACTOR_FEATURES = {
         partial(prepare_large_dict, Write), 100_000, "structs", "LargeDict", runs_size_times=True
     ),
     "ask with an ID": Feature(prepare_ids, 10_000, "replies"),
+    "post to one key": Feature(partial(prepare_posts, 1), 4000, "messages", "Returned"),
+    "post to a key each": Feature(partial(prepare_posts, 4000), 4000, "messages", "Returned"),
     "remind": Feature(partial(prepare_state, Counter, Read), 1000, "reminders"),
     "Keyed: write": Feature(prepare_keys, 3000, "keys"),
     "ask": Feature(partial(prepare_asks, Worker), 10_000, "actors"),
