@@ -31,6 +31,8 @@ USES = {
     # A lost connection waits for the garbage collector, and an empty window update or a head of more than 1 MiB ends
     # the connection.
     "orchestrator/http/http2/frames.py": "_frame_dispatch_table _headers_buffer",
+    # grpclib's. No fallback: device plugins cannot register, and tests/kubelet/devices/test_plugins.py fails.
+    "orchestrator/kubelet/devices/grpc_server.py": "_protocol_factory",
     # The loop runs a fixed number of iterations before each jump of time: see below.
     "orchestrator/embedding/virtual_time/clock.py": "_ready",
     "orchestrator/embedding/virtual_time/ready_callbacks.py": "_ready _run _run_once",
