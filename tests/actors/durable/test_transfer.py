@@ -13,10 +13,12 @@ from actors.testing import MemoryStore, run
 from actors.testing.store import MemorySession
 from tests.actors.durable import guide_bank
 from tests.actors.durable.guide_bank import ask_until_answered, bank, transfer
+from tests.actors.durable.posts.stored import read_records
 from tests.actors.restarts.fleet import Fleet
 
 pytestmark = pytest.mark.slow
 
+ACCOUNTS = ["accounts/ann", "accounts/bob"]
 MIN_STEPS = 8
 """Before and after the commits of the salary, the withdrawal, the deposit and its confirmation."""
 
@@ -33,7 +35,10 @@ def test_a_process_that_is_killed_before_or_after_any_commit_completes_the_trans
     async def recover(path):
         async with System(store=path) as system:
             await system.spawn(Keyed(bank.Account), name="accounts")
-            return await retry_and_read_balances(system)
+            balances = await retry_and_read_balances(system)
+            keys = await system.journal.list_keys("", "", 100)
+            assert (keys, [read_records(await system.journal.load(key)) for key in keys]) == (ACCOUNTS, [{}, {}])
+            return balances
 
     for step in itertools.count(1):
         path = tmp_path / f"{step}.db"
