@@ -126,7 +126,6 @@ nav:
       - reference/process-pod-limits.md
       - reference/devices.md
       - reference/volumes.md
-      - reference/restores.md
       - reference/certificates.md
       - reference/access.md
       - reference/limits.md

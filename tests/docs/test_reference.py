@@ -69,6 +69,16 @@ def test_the_actor_reference_has_each_export():
     assert [name for name in actors.__all__ if f"::: actors.{name}\n" not in pages] == []
 
 
+@pytest.mark.parametrize("page", sorted(committed.REFERENCE.glob("*/*.md")), ids=lambda page: page.name)
+def test_a_page_of_the_api_links_to_the_source_of_each_class_and_function(page):
+    text = page.read_text()
+    documented = map(pkgutil.resolve_name, re.findall(r"^::: (\S+)", text, re.MULTILINE))
+    files = {inspect.getfile(each) for each in documented if inspect.isclass(each) or inspect.isfunction(each)}
+    linked = {str(ROOT / path) for path in re.findall(r"\]\(\.\./\.\./\.\./(\S+\.py)\)", text)}
+    assert linked
+    assert files <= linked
+
+
 def test_the_table_of_cluster_has_each_argument_in_order():
     rows = re.findall(r"^\| ``(\w+)`` \|", inspect.getdoc(podium.Cluster), re.MULTILINE)
     assert rows == list(inspect.signature(podium.Cluster).parameters)
