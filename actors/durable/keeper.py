@@ -55,6 +55,7 @@ class StateKeeper(Saver):
         self._replies: Replies | None = None  # only if there are asks with IDs
         self._outbox: Outbox | None = None  # only if the actor has posted messages
         self._handling = False  # whether a hook or a handler runs, whose changes may be incomplete
+        self._owes_save = False  # whether a save was requested while a handler ran, and none has followed
         self._has_started = False
         self._is_ending = False  # ``stop`` has begun
         self._entry: JournalEntry | None = None  # the last changes that were not stored immediately
@@ -153,7 +154,9 @@ class StateKeeper(Saver):
         """Store ``message`` with the next save, and deliver it afterwards."""
         outbox = self._require_outbox()
         outbox.post(to, message, delay_seconds)
-        if not self._handling:
+        if self._handling:
+            self._owes_save = True
+        else:
             outbox.save_soon()
 
     def _require_outbox(self) -> Outbox:
@@ -184,7 +187,9 @@ class StateKeeper(Saver):
         return Reminders(self._cell, self._journal.max_change_bytes / 2, self._save_between_messages)
 
     def _save_between_messages(self) -> None:
-        if not self._handling and (self._cell.exit is None or self._cell.exit.reason == NORMAL):
+        if self._handling:
+            self._owes_save = True
+        elif self._cell.exit is None or self._cell.exit.reason == NORMAL:
             self._save_or_crash()
 
     def _save_or_crash(self) -> None:
@@ -199,6 +204,7 @@ class StateKeeper(Saver):
         """Write what has changed. Returns the changes that are not stored yet, if any."""
         if self._saving_disabled:
             raise RuntimeError(f"{self._cell.path} has ended, so that nothing is saved any more")
+        self._owes_save = False
         if self._erase_pending:
             self._write_erasure()
         if self._outbox is not None:

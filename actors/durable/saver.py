@@ -74,6 +74,8 @@ class StateSaver(StateKeeper):
             raise
         finally:
             self._handling = False
+            if self._owes_save:  # It was requested while the handler's own save was being stored.
+                self._save_between_messages()
 
     async def receive_posted(self, message: Postal) -> Any:
         """Takes the place of the actor's handler."""

@@ -202,6 +202,33 @@ async def test_start_stop_a_task_and_a_later_reply_can_post(store):
         assert await office.read("b") == ["start", "later", "task", "stop"]
 
 
+@pytest.mark.parametrize("work", ["task", "delay", "release"])
+async def test_the_outbox_goes_on_after_a_refusal_that_has_waited_for_the_disk(store, work):
+    """SEMANTICS 27.1, 27.8"""
+
+    async def post_soon(desk):
+        await asyncio.sleep(1.0)
+        desk.post("b", "note")
+
+    def change_and_refuse(desk):
+        desk.notes.append("refused")
+        if work == "task":
+            desk.context.task(post_soon(desk), "post")
+        store.seconds = 4.5
+        refuse(desk)
+
+    async with open_office(store, idle_seconds=HOUR) as office:
+        if work != "task":
+            await office.post("a", "b", "note", delay_seconds=2.0 if work == "delay" else 0.0)
+            await asyncio.sleep(1.0)
+        with pytest.raises(Refused):
+            await office.run("a", change_and_refuse)
+        store.seconds = 0.001
+        await asyncio.sleep(15.0)
+        assert await office.read("b") == ["note"]
+        assert list_traces(store) == []
+
+
 async def test_a_message_arrives_with_its_exact_values_and_a_reply_is_discarded(store):
     class Priced(Ask[Decimal]):
         price: Decimal
