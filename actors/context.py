@@ -23,7 +23,7 @@ from actors.errors import MailboxFull, StashFull
 from actors.exit import LINKED, NORMAL, Exit
 from actors.log import Log
 from actors.mailbox import Overflow, wait
-from actors.message import AskOf, Progress, Tell, TellOf
+from actors.message import AskOf, Parcel, Progress, Tell, TellOf
 from actors.ref import Ref
 from actors.statistics import Statistics
 from actors.supervision import ChildSpec, DynamicSupervisor, Keyed, Supervisor
@@ -176,12 +176,13 @@ class Context(Intercepted):
     def while_asked(self) -> AbstractAsyncContextManager[None]:
         """Cancel a block when the asker stops waiting: ``async with self.context.while_asked():``.
 
-        The block then raises ``Refused("abandoned")``, so that the actor continues. In the handler of a tell, the block
-        is never cancelled.
+        The block then raises ``Refused("abandoned")``, so that the actor continues. In the handler of a tell or of a
+        posted message, the block is never cancelled.
         """
-        self._require_current_frame("abandon")
+        frame = self._require_current_frame("abandon")
         block = Abandonable()
-        block.abandoned = call_when_asker_leaves(self._cell, block.abandon)()
+        if self._system.codec.find_message_type(frame) is not Parcel:
+            block.abandoned = call_when_asker_leaves(self._cell, block.abandon)()
         return block
 
     def task(self, coroutine: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:

@@ -131,6 +131,7 @@ class Inbox:
         elif result.__class__ is Later:
             assert self._cell.frame is not None, "a message is being handled"
             result.reply = self._finish_later(attempt, result.reply, read_call(self._cell.frame[1])[0])
+            result.while_asked = False  # The sender still wants the effect when its instance or its attempt has ended.
         return result
 
     async def _finish_later(self, attempt: Attempt, work: Awaitable[Any], correlation: int) -> Any:

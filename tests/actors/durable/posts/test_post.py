@@ -331,6 +331,29 @@ async def test_a_slow_later_handler_runs_once_and_holds_back_the_next_message(of
     assert await office.read("b") == ["first", "slow", "slow", "last"]
 
 
+@pytest.mark.parametrize("is_later", [False, True])
+async def test_the_end_of_the_sender_does_not_abandon_a_handler(office, is_later):
+    """SEMANTICS 27.2"""
+
+    async def work(desk):
+        desk.notes.append("begun")
+        await asyncio.sleep(2.0)
+        desk.notes.append("done")
+
+    async def work_while_asked(desk):
+        if is_later:
+            return desk.context.later(work(desk), while_asked=True)
+        async with desk.context.while_asked():
+            return await work(desk)
+
+    ACTIONS["slow"] = work_while_asked
+    await office.post("a", "b", "slow")
+    await asyncio.sleep(1.0)
+    office.system.kill("desks/a")
+    await asyncio.sleep(60.0)
+    assert (await office.read("a"), await office.read("b")) == ([], ["begun", "done"])
+
+
 async def test_later_handlers_follow_each_other_without_a_back_off(office):
     async def finish(desk):
         await asyncio.sleep(0.01)
