@@ -36,6 +36,7 @@ class Saving(Protocol):
     def reminders(self) -> Reminders: ...
     async def receive(self, inner: Handler, message: Any) -> Any: ...
     def has_unsaved_changes(self) -> bool: ...
+    def save(self) -> object: ...
 
 
 class Attempt:
@@ -58,6 +59,7 @@ class Inbox:
         self._saver = saver
         self._owner = key.split("/")[1] if key.startswith("/") else ""
         self._home = require_storage(cell.system).home
+        self._owes_start = cell.actor is not None and cell.actor._overrides_hook("start")
         self._attempts: dict[str, Attempt] = {}  # by channel
         self._stashed: dict[str, int] = {}  # by channel: the letter that may run again although it has stored changes
         self._tickets: dict[str, tuple[bytes, float]] = {}  # by channel, with the time of their issue, the oldest first
@@ -120,6 +122,9 @@ class Inbox:
     # Handlers
 
     async def _run_handler(self, parcel: Parcel, message: Any) -> Any:
+        if self._owes_start:  # The changes of ``start`` would count as a part of the handler's.
+            self._owes_start = False
+            self._saver.save()
         self._saver.has_stashed = False
         self._stashed.pop(parcel.channel, None)
         self._attempts[parcel.channel] = attempt = Attempt(parcel)

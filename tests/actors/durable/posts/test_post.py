@@ -563,6 +563,26 @@ async def test_a_later_handler_without_stored_changes_runs_again_after_a_kill(of
     assert await office.read("b") == ["other", "slow"]
 
 
+@pytest.mark.parametrize("is_later", [False, True])
+async def test_the_changes_of_start_do_not_make_an_interrupted_message_fail(store, is_later):
+    """SEMANTICS 27.5"""
+
+    class CountingDesk(Desk):
+        starts: Durable[int] = 0
+
+        async def start(self) -> None:
+            self.starts += 1
+
+    ACTIONS["note"] = lambda desk: desk.context.later(asyncio.sleep(HOUR)) if is_later else desk.context.stash()
+    async with open_office(store, CountingDesk) as office:
+        await office.post("a", "b", "note")
+        await asyncio.sleep(1.0)
+        del ACTIONS["note"]
+        office.system.kill("desks/b")
+        await asyncio.sleep(60.0)
+        assert await office.read("b") == ["note"]
+
+
 async def test_a_missing_receiver_and_a_failing_store_never_make_a_message_fail(store, office):
     """SEMANTICS 27.4"""
     await office.run("a", lambda desk: desk.context.post(office.system.ref("late"), Note("patient")))
