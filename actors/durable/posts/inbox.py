@@ -3,13 +3,14 @@
 import asyncio
 import os
 from collections.abc import Awaitable
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from actors._core.asks import OK
 from actors._core.cell import Cell
 from actors._core.interceptors import Handler
 from actors._core.owned import ELSEWHERE, Later
 from actors.call import read_call
+from actors.codec import Frame
 from actors.durable.posts import records
 from actors.durable.posts.records import RECEIVED, Letter, ReceivedRecord
 from actors.durable.posts.returned import describe_crash, open_letter
@@ -51,6 +52,13 @@ class Attempt:
         self.has_stored_changes = False
 
 
+class Stashed(NamedTuple):
+    """A letter that may run again although it has stored changes."""
+
+    number: int
+    frame: Frame
+
+
 class Inbox:
     """The receiving halves of the channels to the current instance of ``cell``, whose state is under ``key``."""
 
@@ -61,7 +69,7 @@ class Inbox:
         self._home = require_storage(cell.system).home
         self._owes_start = cell.actor is not None and cell.actor._overrides_hook("start")
         self._attempts: dict[str, Attempt] = {}  # by channel
-        self._stashed: dict[str, int] = {}  # by channel: the letter that may run again although it has stored changes
+        self._stashed: dict[str, Stashed] = {}  # by channel
         self._tickets: dict[str, tuple[bytes, float]] = {}  # by channel, with the time of their issue, the oldest first
 
     async def receive(self, message: Postal) -> Any:
@@ -72,6 +80,8 @@ class Inbox:
                 return Receipt(Outcome.BUSY)
             if not self._is_known(message):
                 return self._issue_ticket(message.channel)
+            if self._replace_in_stash(message, frame):
+                return ELSEWHERE
         try:
             return await self._saver.receive(self._handle, message)
         except Exception as error:
@@ -90,6 +100,16 @@ class Inbox:
             if is_running and not attempt.has_stored_changes and self._saver.has_unsaved_changes():
                 attempt.has_stored_changes = True
                 self._write(attempt.parcel, is_partial=True)
+
+    def _replace_in_stash(self, parcel: Parcel, frame: Frame) -> bool:
+        """A repeat of a stashed letter takes the place of the earlier attempt, for which its sender no longer waits."""
+        stashed, stash = self._stashed.get(parcel.channel), self._cell.stash
+        if stashed is not None and stashed.number == parcel.number and stash:
+            for index, other in enumerate(stash):
+                if other is stashed.frame:
+                    stash[index], self._stashed[parcel.channel] = frame, Stashed(parcel.number, frame)
+                    return True
+        return False
 
     async def _handle(self, message: Any) -> Any:
         if isinstance(message, Release):
@@ -115,7 +135,7 @@ class Inbox:
             return False if is_next else Receipt(Outcome.BUSY)
         if number < received.number or not received.is_partial:
             return Receipt(Outcome.REFUSED, "", received.refusals[number]) if number in received.refusals else None
-        if parcel.is_forced or self._stashed.get(channel) == number:
+        if parcel.is_forced or (channel in self._stashed and self._stashed[channel].number == number):
             return False
         return Receipt(Outcome.INTERRUPTED, "the handler has stored a part of its changes, and has not ended")
 
@@ -129,12 +149,12 @@ class Inbox:
         self._stashed.pop(parcel.channel, None)
         self._attempts[parcel.channel] = attempt = Attempt(parcel)
         result = await self._record_outcome(parcel, self._cell.handler(message))
+        assert self._cell.frame is not None, "a message is being handled"
         if result is ELSEWHERE and self._saver.has_stashed:
-            self._stashed[parcel.channel] = parcel.number
+            self._stashed[parcel.channel] = Stashed(parcel.number, self._cell.frame)
         elif result is ELSEWHERE or (result.__class__ is Later and result.to is not None):
             raise RuntimeError("a posted message cannot be forwarded: post it to the next receiver")
         elif result.__class__ is Later:
-            assert self._cell.frame is not None, "a message is being handled"
             result.reply = self._finish_later(attempt, result.reply, read_call(self._cell.frame[1])[0])
             result.while_asked = False  # The sender still wants the effect when its instance or its attempt has ended.
         return result

@@ -379,6 +379,23 @@ async def test_a_stashed_message_keeps_its_place(office):
     assert await office.read("b") == ["first", "stashed", "second", "third"]
 
 
+async def test_a_message_that_is_stashed_for_hours_is_stashed_once(store):
+    """SEMANTICS 27.2"""
+
+    def stash(desk):
+        desk.notes.append("stashed")
+        return desk.context.stash()
+
+    ACTIONS["note"] = stash
+    async with open_office(store, idle_seconds=24 * HOUR) as office:
+        await office.post("a", "b", "note", "next")
+        await asyncio.sleep(2 * HOUR)
+        del ACTIONS["note"]
+        await office.run("b", lambda desk: desk.context.unstash())
+        await asyncio.sleep(HOUR)
+        assert await office.read("b") == ["stashed", "note", "next"]
+
+
 async def test_a_receiver_that_is_idle_at_once_gets_its_message(store):
     async with open_office(store, idle_seconds=0.0001) as office:
         await office.post("a", "b", "one", "two")
