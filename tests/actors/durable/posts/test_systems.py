@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from actors import Actor, Ask, Durable, Keyed, Ref, Secret, System
+from actors import Actor, Ask, Durable, Keyed, Ref, Secret, System, child
 from actors.durable.sqlite import SqliteStore
 from actors.testing import MemoryNetwork, MemoryStore
 from actors.testing.store import MemorySession
@@ -30,6 +30,21 @@ class Payer(Actor):
     async def receive(self, message: Pay):
         self.payments += 1
         self.context.post(message.to, Credit(1, self.context.path, self.payments))
+
+
+class Subscription(Actor):
+    """Its ``start`` stores a reminder, and any message erases it."""
+
+    credits: Durable[int] = 0
+
+    def __init__(self, key: str) -> None:
+        pass
+
+    async def start(self) -> None:
+        self.context.remind("bill", 86_400.0, Credit(1))
+
+    async def receive(self, message: Credit):
+        self.context.erase()
 
 
 async def test_a_message_for_an_actor_without_a_key_stays_with_its_system_when_the_sender_moves():
@@ -119,6 +134,19 @@ async def test_actors_in_a_worker_process_post_and_receive():
                     await payer.ask(Pay(account), 60.0)
         await wait_until(lambda: not list_traces(store), timeout_seconds=120)
         assert [await account.ask(Audit(), 60.0) for account in accounts] == [(10, 0), (10, 0)]
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_a_release_does_not_bring_back_an_erased_key_of_a_worker_process():
+    """SEMANTICS 27.8"""
+    store = MemoryStore()
+    async with System(store=store) as system:
+        await system.spawn_node("worker")
+        subscriptions = await system.spawn(Keyed(child(Subscription, node="worker")), name="subscriptions")
+        await (await system.spawn(Payer, name="payer")).ask(Pay(subscriptions.of("x")), 60.0)
+        await wait_until(lambda: not read_records(store._states["payer"]), timeout_seconds=120)
+        assert await system.list_keys(subscriptions) == []
 
 
 @pytest.mark.slow
