@@ -106,7 +106,7 @@ class Outbox:
         letter = Letter(type_name(type(message)), encode_stored_message(self.cell.system.codec, message))
         if self._count >= MAX_UNSENT or self._size + _estimate_size(letter) > self._max_bytes:
             raise OutboxFull(self.cell.path, MAX_UNSENT, self._max_bytes)
-        node, path = "" if to.node == self.storage.home else to.node, to.path
+        node, path = "" if self._is_at_home(to) else to.node, to.path
         if to == self.cell.ref:
             node = path = ""
         if self.is_erased and not path:
@@ -118,6 +118,12 @@ class Outbox:
             self._set_due(name, due)
         else:
             self.append(node, path, letter)
+
+    def _is_at_home(self, to: Ref[Any]) -> bool:
+        """In a worker process, ``system.ref`` names the worker, although the actors have their names in the parent."""
+        system = self.cell.system
+        is_unknown_here = to.node == system.name and to.path.partition("/")[0] not in system.cells
+        return to.node == self.storage.home or is_unknown_here
 
     def append(self, node: str, path: str, letter: Letter) -> None:
         """Add a letter to its channel. It is sent when the next save is stored."""

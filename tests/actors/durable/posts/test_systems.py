@@ -138,6 +138,20 @@ async def test_actors_in_a_worker_process_post_and_receive():
 
 @pytest.mark.slow
 @pytest.mark.real_loop
+async def test_an_actor_in_a_worker_process_names_its_receiver_with_system_ref():
+    """SEMANTICS 27.10"""
+    store = MemoryStore()
+    async with System(store=store) as system:
+        await system.spawn_node("worker")
+        accounts = await system.spawn(Keyed(child(Account, node="worker")), name="plain")
+        for to in ("plain/bob", "plain/ann"):
+            await accounts.of("ann").ask(Transfer(to, 30), 60.0)
+        await wait_until(lambda: not list_traces(store), timeout_seconds=120)
+        assert [await accounts.of(key).ask(Audit(), 60.0) for key in ("ann", "bob")] == [(-30, 0), (30, 0)]
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
 async def test_a_release_does_not_bring_back_an_erased_key_of_a_worker_process():
     """SEMANTICS 27.8"""
     store = MemoryStore()
