@@ -18,7 +18,7 @@ from actors.durable.storage import Storage
 from actors.durable.store import Change, Stored
 from actors.durable.wakeups import PREFIX, Wakeup, WakeupMark, parse_mark_key
 from actors.errors import StateUnreadable, StoreFailed, Unpackable
-from actors.exit import CRASHED, MOVED, NORMAL, Exit, describe_error
+from actors.exit import CRASHED, MOVED, NORMAL, SHUTDOWN, Exit, describe_error
 from actors.log import log
 from actors.message import Release, type_name
 from actors.supervision import Keyed
@@ -87,7 +87,7 @@ class StateKeeper(Saver):
                 await inner(exit_)
             if is_orderly and not self._saving_disabled:
                 self.save()
-                if self._outbox and exit_.reason == NORMAL:
+                if self._outbox and self._may_finish(exit_):
                     self._handling = False
                     await self._outbox.finish(self._cell.spec.stop_seconds * FINISH_SHARE)
         finally:
@@ -97,6 +97,11 @@ class StateKeeper(Saver):
                 self._outbox.close()
             if not self._is_erasing:
                 await self._finish_erasure()
+
+    def _may_finish(self, exit_: Exit) -> bool:
+        """An actor that its parent stops may never start again, so that its receivers would keep its channels."""
+        is_placed = self._cell.path in self._storage.state_keys  # It is not told whether its parent's system stops.
+        return exit_.reason == NORMAL or (exit_.reason == SHUTDOWN and self._cell.system.running and not is_placed)
 
     async def _load(self) -> None:
         """Set the fields and save them after each message from now on. Raises ``StateUnreadable``, ``StoreFailed``."""
@@ -189,7 +194,7 @@ class StateKeeper(Saver):
     def _save_between_messages(self) -> None:
         if self._handling:
             self._owes_save = True
-        elif self._cell.exit is None or self._cell.exit.reason == NORMAL:
+        elif self._cell.exit is None or self._cell.exit.reason == NORMAL or self._is_ending:
             self._save_or_crash()
 
     def _save_or_crash(self) -> None:

@@ -21,7 +21,7 @@ from actors.durable.schedule import Schedule, ScheduleTimer
 from actors.durable.storage import require_storage
 from actors.durable.wakeups import Wakeup
 from actors.errors import OutboxFull, StoreFailed
-from actors.exit import describe_error
+from actors.exit import SHUTDOWN, describe_error
 from actors.message import Ask, Parcel, Tell, type_name
 from actors.ref import Ref
 
@@ -285,6 +285,8 @@ class Outbox:
         if not self._is_running or channel in self._couriers or channel.name not in self._channels:
             return
         self._schedule.set(channel.name, None)
+        if self._is_finishing and self._is_stopping_relative(channel):
+            return
         if channel.letters and not channel.has_stored_letters():  # Their commit starts the courier.
             return
         self._couriers[channel] = self.cell.system.create_task(self._run_courier(channel), f"{self.cell.path}: post")
@@ -329,16 +331,29 @@ class Outbox:
         """The couriers outlast the timers, until ``close``."""
 
     async def finish(self, seconds: float) -> None:
-        """The actor has ended itself: deliver and release what is possible within ``seconds``."""
+        """The actor ends in an orderly way: deliver and release what is possible within ``seconds``."""
         self._is_finishing, deadline = True, self._clock.monotonic() + seconds
         for channel in list(self._channels.values()):
             if channel.state.path and not channel.state.attempts and not channel.letters:
                 self._start_courier(channel)
         while (remaining := deadline - self._clock.monotonic()) > 0:
             await wait_until_done(self._clock, remaining, [self.store()])
-            if not (couriers := [task for channel, task in self._couriers.items() if channel.state.path]):
+            channels = [item for item in self._couriers if item.state.path and not self._is_stopping_relative(item)]
+            if not (couriers := [self._couriers[channel] for channel in channels]):
                 return
             await wait_until_done(self._clock, deadline - self._clock.monotonic(), couriers)
+
+    def _is_stopping_relative(self, channel: Channel) -> bool:
+        """Whether the sender is stopped from above, and the receiver waits for that or is stopped too."""
+        cell, path = self.cell, channel.state.path
+        if cell.exit is None or cell.exit.reason != SHUTDOWN or channel.state.node:
+            return False
+        ancestor = cell.parent
+        while ancestor is not None:
+            if path == ancestor.path or (ancestor.exit is not None and path.startswith(f"{ancestor.path}/")):
+                return True
+            ancestor = ancestor.parent
+        return not path
 
     def close(self) -> None:
         self._is_running = False

@@ -733,6 +733,28 @@ async def test_a_new_actor_of_an_erased_key_inherits_only_the_messages(store, se
     assert list_traces(store) == []
 
 
+@pytest.mark.parametrize("is_erased", [False, True])
+async def test_a_child_that_its_parent_stops_releases_its_channels(store, office, is_erased):
+    """SEMANTICS 27.7, 27.8"""
+
+    class Leaver(Desk):
+        async def stop(self, exit) -> None:
+            self.post("b", "last")
+            if is_erased:
+                self.post("a", "too late")
+
+    async def use_child(desk):
+        helper = await desk.context.spawn(Leaver, "child", name="child")
+        await helper.ask(Run("post"))
+        await asyncio.sleep(1.0)
+        return desk.context.erase() if is_erased else await desk.context.stop_child(helper)
+
+    ACTIONS["post"] = lambda desk: desk.post("b", "first")
+    await office.run("a", use_child)
+    await asyncio.sleep(60.0)
+    assert (await office.read("b"), list_traces(store), STARTS.count("a")) == (["first", "last"], [], 1)
+
+
 async def test_the_release_of_a_channel_does_not_bring_an_erased_receiver_back(store, office):
     """SEMANTICS 27.7"""
     ACTIONS["end"] = lambda desk: desk.context.erase()
