@@ -11,6 +11,7 @@ from actors._core.cell import Cell
 from actors._core.lifecycle import wait_until_done
 from actors.codec import Frame
 from actors.durable.journal import JournalEntry
+from actors.durable.key import state_key
 from actors.durable.posts import records
 from actors.durable.posts.courier import Channel, Courier
 from actors.durable.posts.records import CHANNEL, DELAYED, ChannelRecord, DelayedRecord, Letter
@@ -50,6 +51,7 @@ class Outbox:
         self.cell = cell
         self.storage = storage = require_storage(cell.system)
         self.is_erased = False
+        self._key = state_key(cell)  # In a worker process, it has the path by which others know the actor.
         self._reminders, self._save, self._clock = reminders, save, cell.system.clock
         change_bytes = min(storage.journal.max_change_bytes, storage.journal.parent_change_bytes)
         self._max_bytes = int(min(MAX_UNSENT_BYTES, change_bytes * CHANGE_SHARE))
@@ -107,7 +109,7 @@ class Outbox:
         if self._count >= MAX_UNSENT or self._size + _estimate_size(letter) > self._max_bytes:
             raise OutboxFull(self.cell.path, MAX_UNSENT, self._max_bytes)
         node, path = "" if self._is_at_home(to) else to.node, to.path
-        if to == self.cell.ref:
+        if to == self.cell.ref or (not node and self._key in (path, f"/{self.storage.home}/{path}")):
             node = path = ""
         if self.is_erased and not path:
             return

@@ -47,6 +47,12 @@ class Subscription(Actor):
         self.context.erase()
 
 
+class Leaver(Payer):
+    async def receive(self, message: Pay):
+        self.context.post(message.to, Credit(1), delay_seconds=3600.0)
+        self.context.erase()
+
+
 async def test_a_message_for_an_actor_without_a_key_stays_with_its_system_when_the_sender_moves():
     """SEMANTICS 27.10"""
     async with Fleet() as fleet:
@@ -161,6 +167,18 @@ async def test_a_release_does_not_bring_back_an_erased_key_of_a_worker_process()
         await (await system.spawn(Payer, name="payer")).ask(Pay(subscriptions.of("x")), 60.0)
         await wait_until(lambda: not read_records(store._states["payer"]), timeout_seconds=120)
         assert await system.list_keys(subscriptions) == []
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_an_erased_key_of_a_worker_process_drops_what_it_has_posted_to_its_own_key():
+    """SEMANTICS 27.7"""
+    store = MemoryStore()
+    async with System(store=store) as system:
+        await system.spawn_node("worker")
+        leaver = (await system.spawn(Keyed(child(Leaver, node="worker")), name="leavers")).of("x")
+        await leaver.ask(Pay(leaver), 60.0)
+    assert list_traces(store) == []
 
 
 @pytest.mark.slow
