@@ -152,7 +152,7 @@ class Reminders:
         if first is None:
             return None
         record = self.records[first[1]]
-        return Wakeup(first[0], 0.0 if record.every is None else record.set_time)
+        return Wakeup(first[0], 0.0 if record.every is None and record.type != WAKING_TYPE else record.set_time)
 
     def has_room(self) -> bool:
         return self.size < self._max_bytes

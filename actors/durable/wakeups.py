@@ -51,7 +51,7 @@ class Wakeup(NamedTuple):
 
     due: float
     set_time: float = 0.0
-    """For a periodic reminder, when ``due`` was set. An earlier clock reading means that the clock was set back."""
+    """For a periodic reminder or a channel, when ``due`` was set. An earlier clock reading means a step back."""
 
 
 _decode_wakeup = msgspec.msgpack.Decoder(Wakeup).decode

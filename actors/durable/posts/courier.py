@@ -7,7 +7,7 @@ from typing import Any, Protocol
 from actors._core.asks import OK, OpenAsk
 from actors._core.cell import Cell
 from actors.call import PLAIN
-from actors.durable.posts.records import CHANNEL, ChannelRecord, Letter
+from actors.durable.posts.records import CHANNEL, REPORT_SECONDS, ChannelRecord, Letter
 from actors.durable.posts.returned import RETURNED, build_return
 from actors.durable.reminders import RETRY_BACKOFF
 from actors.durable.storage import Storage
@@ -27,8 +27,6 @@ QUIET_ATTEMPTS = 3
 """So many attempts may settle nothing before that is logged, as happens when a key moves."""
 MAX_TICKETS = 3
 """A receiver that keeps forgetting its tickets is attempted again after a back-off."""
-REPORT_SECONDS = 3600.0
-"""The interval at which a failed letter is reported again."""
 MAX_ERROR_CHARACTERS = 500
 
 Answer = Receipt | Exception | None

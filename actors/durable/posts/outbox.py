@@ -9,6 +9,7 @@ from typing import Any
 
 from actors._core.cell import Cell
 from actors._core.lifecycle import wait_until_done
+from actors.clock_jumps import MAX_SKEW_SECONDS
 from actors.codec import Frame
 from actors.durable.journal import JournalEntry
 from actors.durable.key import state_key
@@ -64,6 +65,7 @@ class Outbox:
         self._waiters: list[asyncio.Future[None]] = []
         self._schedule = Schedule()
         self._timer = ScheduleTimer(cell, self._schedule, self._do_due_work)
+        self._latest_time = self._clock.time()  # at which a due time was set
         self._is_running = self._is_finishing = self._is_save_due = False
         self._restore()
 
@@ -73,7 +75,8 @@ class Outbox:
         for channel_id, record in records.select_kind(stored, CHANNEL):
             state = records.decode_channel(record.body)
             channel = self._add_channel(Channel(channel_id, state, record.due, letters.get(channel_id, {})))
-            self._schedule.set(channel.name, record.due if state.attempts else now)
+            is_waiting = state.attempts and record.set_time <= now + MAX_SKEW_SECONDS
+            self._schedule.set(channel.name, record.due if is_waiting else now)
             for letter in channel.letters.values():
                 self._count_letter(letter, 1)
         for name, record in records.select_kind(stored, DELAYED):
@@ -160,8 +163,8 @@ class Outbox:
 
     def find_wakeup(self) -> Wakeup | None:
         """When the erased actor is needed next. Its reminders do not count."""
-        dues = [record.due for record in self._reminders.records.values() if record.type == WAKING_TYPE]
-        return Wakeup(min(dues)) if dues else None
+        waking = (record for record in self._reminders.records.values() if record.type == WAKING_TYPE)
+        return min((Wakeup(record.due, record.set_time) for record in waking), default=None)
 
     def _take_delayed(self, name: str) -> DelayedRecord:
         delayed = records.decode_delayed(self._reminders.records[name].body)
@@ -266,6 +269,7 @@ class Outbox:
         self._timer.update()
 
     def _set_due(self, name: str, due: float | None) -> None:
+        self._latest_time = max(self._latest_time, self._clock.time())
         self._schedule.set(name, due)
         if self._is_running and self.cell.exit is None:
             self._timer.update()
@@ -273,6 +277,10 @@ class Outbox:
     def _do_due_work(self) -> None:
         now, self._is_save_due = self._clock.time(), False
         self._schedule.set(SAVE, None)
+        if now < self._latest_time - MAX_SKEW_SECONDS:  # The clock was set back.
+            self._latest_time = now
+            for waiting in filter(self._schedule.__contains__, self._channels):
+                self._schedule.set(waiting, now)
         while (name := self._schedule.pop_due(now)) is not None:
             if name in self._channels:
                 self._start_courier(self._channels[name])

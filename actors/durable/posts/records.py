@@ -10,7 +10,7 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from actors.durable.reminders import POST_PREFIX, WAKING_TYPE, ReminderRecord
+from actors.durable.reminders import POST_PREFIX, RETRY_BACKOFF, WAKING_TYPE, ReminderRecord
 from actors.durable.snapshot import LEFTOVERS_PREFIX
 
 CHANNEL, LETTER, DELAYED, RECEIVED = (f"{POST_PREFIX}{kind}/" for kind in ("to", "letter", "later", "from"))
@@ -19,6 +19,8 @@ PASSIVE_TYPE = "//post data"
 """The type of the records that have no due time of their own."""
 PASSIVE_SECONDS = 86_400.0
 """0.8.0 takes these records for reminders too, and reports them as undeliverable after this time."""
+REPORT_SECONDS = 3600.0
+"""The interval at which a failed letter is reported again."""
 LEFTOVERS_EXTENSION = 4
 
 Records = Mapping[str, ReminderRecord]
@@ -78,7 +80,11 @@ _encode = msgspec.msgpack.encode
 
 
 def wrap_waking(record: ChannelRecord | DelayedRecord, due: float) -> ReminderRecord:
-    return ReminderRecord(WAKING_TYPE, _encode(record), due)
+    """A channel never waits long, so an earlier time than its ``set_time`` means that the clock was set back."""
+    set_time = 0.0
+    if isinstance(record, ChannelRecord):
+        set_time = due - (REPORT_SECONDS if record.has_failed else RETRY_BACKOFF.maximum)
+    return ReminderRecord(WAKING_TYPE, _encode(record), due, None, set_time)
 
 
 def wrap_passive(record: Letter | ReceivedRecord, now: float) -> ReminderRecord:

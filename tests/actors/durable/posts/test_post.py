@@ -31,10 +31,12 @@ from actors import (
     migration,
     wait,
 )
+from actors.clock import LoopClock
 from actors.durable.posts import courier, outbox
 from actors.durable.posts.records import discard_failed, retry_failed
 from actors.message import Parcel, Release
 from actors.testing import MemoryStore
+from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from tests.actors.durable.posts.stored import edit, find_unsent, list_traces
 
 HOUR = 3600.0
@@ -619,6 +621,19 @@ async def test_a_missing_receiver_and_a_failing_store_never_make_a_message_fail(
     store.commit = commit
     await asyncio.sleep(HOUR)
     assert await late.ask(Read()) == ["patient"]
+
+
+@pytest.mark.parametrize("idle_seconds", [5.0, 24 * HOUR], ids=["idle key", "active key"])
+async def test_a_waiting_message_is_retried_after_the_clock_is_set_back(store, idle_seconds):
+    """SEMANTICS 27.4"""
+    clock = SkewedClock(LoopClock())
+    async with open_office(store, idle_seconds=idle_seconds, clock=clock) as office:
+        await office.run("a", lambda desk: desk.context.post(office.system.ref("late"), Note("note")))
+        await asyncio.sleep(200.0)
+        clock.skew_seconds = -1e7
+        late = await office.system.spawn(Desk, "late", name="late")
+        await asyncio.sleep(400.0)
+        assert (await late.ask(Read()), list_traces(store)) == (["note"], [])
 
 
 async def test_a_receiver_without_durable_fields_gets_nothing_and_the_message_fails(store, office):
