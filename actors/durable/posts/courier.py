@@ -11,7 +11,7 @@ from actors.durable.posts.records import CHANNEL, REPORT_SECONDS, ChannelRecord,
 from actors.durable.posts.returned import RETURNED, build_return
 from actors.durable.reminders import RETRY_BACKOFF
 from actors.durable.storage import Storage
-from actors.errors import UNSUPPORTED, Refused
+from actors.errors import UNSUPPORTED, AskTimeout, Refused
 from actors.exit import MISSING
 from actors.log import log
 from actors.message import Outcome, Parcel, Postal, Receipt, Release
@@ -194,6 +194,8 @@ class Courier:
             state.crashes, state.forced = state.crashes + 1, 0
         state.has_failed = state.crashes >= MAX_CRASHES or outcome is Outcome.INTERRUPTED
         self.postpone(_describe(answer))
+        if isinstance(answer, AskTimeout):  # It may be in a stash, where it keeps its place only during an attempt.
+            self._channel.due = self._cell.system.clock.time()
         if state.has_failed:
             self._report_failure()
         elif state.attempts > QUIET_ATTEMPTS or is_unfit or outcome is Outcome.UNREADABLE:

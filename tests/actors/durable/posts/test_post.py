@@ -381,7 +381,8 @@ async def test_a_stashed_message_keeps_its_place(office):
     assert await office.read("b") == ["first", "stashed", "second", "third"]
 
 
-async def test_a_message_that_is_stashed_for_hours_is_stashed_once(store):
+@pytest.mark.parametrize("seconds", [2 * HOUR + 100.0, 2 * HOUR + 400.0])
+async def test_a_message_that_is_stashed_for_hours_is_stashed_once_and_keeps_its_place(store, seconds):
     """SEMANTICS 27.2"""
 
     def stash(desk):
@@ -391,10 +392,10 @@ async def test_a_message_that_is_stashed_for_hours_is_stashed_once(store):
     ACTIONS["note"] = stash
     async with open_office(store, idle_seconds=24 * HOUR) as office:
         await office.post("a", "b", "note", "next")
-        await asyncio.sleep(2 * HOUR)
+        await asyncio.sleep(seconds)
         del ACTIONS["note"]
         await office.run("b", lambda desk: desk.context.unstash())
-        await asyncio.sleep(HOUR)
+        await asyncio.sleep(1.0)
         assert await office.read("b") == ["stashed", "note", "next"]
 
 
