@@ -166,6 +166,9 @@ class Inbox:
         except Exception as error:
             self._report_crash(correlation, error)
             raise
+        except asyncio.CancelledError:
+            self.prepare_save()  # If the instance goes on, the changes of the task are saved.
+            raise
         finally:
             self._attempts.pop(attempt.parcel.channel, None)
 

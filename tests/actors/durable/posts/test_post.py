@@ -566,6 +566,20 @@ async def test_a_handler_that_has_stored_a_part_of_its_changes_does_not_run_agai
         assert await office.read("b") == ["part", "bad"]
 
 
+async def test_a_later_task_that_is_cancelled_after_a_change_does_not_run_again(store, office):
+    """SEMANTICS 27.5"""
+
+    async def change_and_await_cancelled(desk):
+        desk.notes.append("half")
+        (cancelled := asyncio.Future()).cancel()
+        await cancelled
+
+    ACTIONS["note"] = lambda desk: desk.context.later(change_and_await_cancelled(desk))
+    await office.post("a", "b", "note")
+    await asyncio.sleep(60.0)
+    assert (await office.read("b"), find_unsent(store, "desks/a")[0].has_failed) == (["half"], True)
+
+
 async def test_a_later_handler_without_stored_changes_runs_again_after_a_kill(office):
     """SEMANTICS 27.5"""
 
