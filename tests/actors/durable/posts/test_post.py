@@ -834,5 +834,5 @@ async def test_a_posted_job_is_submitted_once_also_to_a_full_queue(store):
         await asyncio.sleep(HOUR / 2)
         assert [await job.result() for job in await list_jobs(jobs)] == ["A", "B", "C"]
         await asyncio.sleep(3 * HOUR)
-    assert runs == list("abcde")
+    assert sorted(runs) == list("abcde")  # Several workers begin in any order.
     assert list_traces(store) == []
