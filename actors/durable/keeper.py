@@ -18,7 +18,7 @@ from actors.durable.storage import Storage
 from actors.durable.store import Change, Stored
 from actors.durable.wakeups import PREFIX, Wakeup, WakeupMark, parse_mark_key
 from actors.errors import StateUnreadable, StoreFailed, Unpackable
-from actors.exit import CRASHED, MOVED, NORMAL, Exit, describe_error
+from actors.exit import CRASHED, MOVED, NORMAL, SHUTDOWN, Exit, describe_error
 from actors.log import log
 from actors.message import Release, type_name
 from actors.supervision import Keyed
@@ -55,6 +55,7 @@ class StateKeeper(Saver):
         self._replies: Replies | None = None  # only if there are asks with IDs
         self._outbox: Outbox | None = None  # only if the actor has posted messages
         self._handling = False  # whether a hook or a handler runs, whose changes may be incomplete
+        self._owes_save = False  # whether a save was requested while a handler ran, and none has followed
         self._has_started = False
         self._is_ending = False  # ``stop`` has begun
         self._entry: JournalEntry | None = None  # the last changes that were not stored immediately
@@ -86,7 +87,7 @@ class StateKeeper(Saver):
                 await inner(exit_)
             if is_orderly and not self._saving_disabled:
                 self.save()
-                if self._outbox and exit_.reason == NORMAL:
+                if self._outbox and self._may_finish(exit_):
                     self._handling = False
                     await self._outbox.finish(self._cell.spec.stop_seconds * FINISH_SHARE)
         finally:
@@ -96,6 +97,11 @@ class StateKeeper(Saver):
                 self._outbox.close()
             if not self._is_erasing:
                 await self._finish_erasure()
+
+    def _may_finish(self, exit_: Exit) -> bool:
+        """An actor that its parent stops may never start again, so that its receivers would keep its channels."""
+        is_placed = self._cell.path in self._storage.state_keys  # It is not told whether its parent's system stops.
+        return exit_.reason == NORMAL or (exit_.reason == SHUTDOWN and self._cell.system.running and not is_placed)
 
     async def _load(self) -> None:
         """Set the fields and save them after each message from now on. Raises ``StateUnreadable``, ``StoreFailed``."""
@@ -153,7 +159,9 @@ class StateKeeper(Saver):
         """Store ``message`` with the next save, and deliver it afterwards."""
         outbox = self._require_outbox()
         outbox.post(to, message, delay_seconds)
-        if not self._handling:
+        if self._handling:
+            self._owes_save = True
+        else:
             outbox.save_soon()
 
     def _require_outbox(self) -> Outbox:
@@ -184,7 +192,9 @@ class StateKeeper(Saver):
         return Reminders(self._cell, self._journal.max_change_bytes / 2, self._save_between_messages)
 
     def _save_between_messages(self) -> None:
-        if not self._handling and (self._cell.exit is None or self._cell.exit.reason == NORMAL):
+        if self._handling:
+            self._owes_save = True
+        elif self._cell.exit is None or self._cell.exit.reason == NORMAL or self._is_ending:
             self._save_or_crash()
 
     def _save_or_crash(self) -> None:
@@ -199,6 +209,7 @@ class StateKeeper(Saver):
         """Write what has changed. Returns the changes that are not stored yet, if any."""
         if self._saving_disabled:
             raise RuntimeError(f"{self._cell.path} has ended, so that nothing is saved any more")
+        self._owes_save = False
         if self._erase_pending:
             self._write_erasure()
         if self._outbox is not None:

@@ -7,11 +7,11 @@ from typing import Any, Protocol
 from actors._core.asks import OK, OpenAsk
 from actors._core.cell import Cell
 from actors.call import PLAIN
-from actors.durable.posts.records import CHANNEL, ChannelRecord, Letter
+from actors.durable.posts.records import CHANNEL, REPORT_SECONDS, ChannelRecord, Letter
 from actors.durable.posts.returned import RETURNED, build_return
 from actors.durable.reminders import RETRY_BACKOFF
 from actors.durable.storage import Storage
-from actors.errors import UNSUPPORTED, Refused
+from actors.errors import UNSUPPORTED, AskTimeout, Refused
 from actors.exit import MISSING
 from actors.log import log
 from actors.message import Outcome, Parcel, Postal, Receipt, Release
@@ -27,8 +27,6 @@ QUIET_ATTEMPTS = 3
 """So many attempts may settle nothing before that is logged, as happens when a key moves."""
 MAX_TICKETS = 3
 """A receiver that keeps forgetting its tickets is attempted again after a back-off."""
-REPORT_SECONDS = 3600.0
-"""The interval at which a failed letter is reported again."""
 MAX_ERROR_CHARACTERS = 500
 
 Answer = Receipt | Exception | None
@@ -196,6 +194,8 @@ class Courier:
             state.crashes, state.forced = state.crashes + 1, 0
         state.has_failed = state.crashes >= MAX_CRASHES or outcome is Outcome.INTERRUPTED
         self.postpone(_describe(answer))
+        if isinstance(answer, AskTimeout):  # It may be in a stash, where it keeps its place only during an attempt.
+            self._channel.due = self._cell.system.clock.time()
         if state.has_failed:
             self._report_failure()
         elif state.attempts > QUIET_ATTEMPTS or is_unfit or outcome is Outcome.UNREADABLE:

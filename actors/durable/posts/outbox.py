@@ -9,8 +9,10 @@ from typing import Any
 
 from actors._core.cell import Cell
 from actors._core.lifecycle import wait_until_done
+from actors.clock_jumps import MAX_SKEW_SECONDS
 from actors.codec import Frame
 from actors.durable.journal import JournalEntry
+from actors.durable.key import state_key
 from actors.durable.posts import records
 from actors.durable.posts.courier import Channel, Courier
 from actors.durable.posts.records import CHANNEL, DELAYED, ChannelRecord, DelayedRecord, Letter
@@ -21,7 +23,7 @@ from actors.durable.schedule import Schedule, ScheduleTimer
 from actors.durable.storage import require_storage
 from actors.durable.wakeups import Wakeup
 from actors.errors import OutboxFull, StoreFailed
-from actors.exit import describe_error
+from actors.exit import SHUTDOWN, describe_error
 from actors.message import Ask, Parcel, Tell, type_name
 from actors.ref import Ref
 
@@ -50,6 +52,7 @@ class Outbox:
         self.cell = cell
         self.storage = storage = require_storage(cell.system)
         self.is_erased = False
+        self._key = state_key(cell)  # In a worker process, it has the path by which others know the actor.
         self._reminders, self._save, self._clock = reminders, save, cell.system.clock
         change_bytes = min(storage.journal.max_change_bytes, storage.journal.parent_change_bytes)
         self._max_bytes = int(min(MAX_UNSENT_BYTES, change_bytes * CHANGE_SHARE))
@@ -62,6 +65,7 @@ class Outbox:
         self._waiters: list[asyncio.Future[None]] = []
         self._schedule = Schedule()
         self._timer = ScheduleTimer(cell, self._schedule, self._do_due_work)
+        self._latest_time = self._clock.time()  # at which a due time was set
         self._is_running = self._is_finishing = self._is_save_due = False
         self._restore()
 
@@ -71,7 +75,8 @@ class Outbox:
         for channel_id, record in records.select_kind(stored, CHANNEL):
             state = records.decode_channel(record.body)
             channel = self._add_channel(Channel(channel_id, state, record.due, letters.get(channel_id, {})))
-            self._schedule.set(channel.name, record.due if state.attempts else now)
+            is_waiting = state.attempts and record.set_time <= now + MAX_SKEW_SECONDS
+            self._schedule.set(channel.name, record.due if is_waiting else now)
             for letter in channel.letters.values():
                 self._count_letter(letter, 1)
         for name, record in records.select_kind(stored, DELAYED):
@@ -106,8 +111,8 @@ class Outbox:
         letter = Letter(type_name(type(message)), encode_stored_message(self.cell.system.codec, message))
         if self._count >= MAX_UNSENT or self._size + _estimate_size(letter) > self._max_bytes:
             raise OutboxFull(self.cell.path, MAX_UNSENT, self._max_bytes)
-        node, path = "" if to.node == self.storage.home else to.node, to.path
-        if to == self.cell.ref:
+        node, path = "" if self._is_at_home(to) else to.node, to.path
+        if to == self.cell.ref or (not node and self._key in (path, f"/{self.storage.home}/{path}")):
             node = path = ""
         if self.is_erased and not path:
             return
@@ -118,6 +123,12 @@ class Outbox:
             self._set_due(name, due)
         else:
             self.append(node, path, letter)
+
+    def _is_at_home(self, to: Ref[Any]) -> bool:
+        """In a worker process, ``system.ref`` names the worker, although the actors have their names in the parent."""
+        system = self.cell.system
+        is_unknown_here = to.node == system.name and to.path.partition("/")[0] not in system.cells
+        return to.node == self.storage.home or is_unknown_here
 
     def append(self, node: str, path: str, letter: Letter) -> None:
         """Add a letter to its channel. It is sent when the next save is stored."""
@@ -152,8 +163,8 @@ class Outbox:
 
     def find_wakeup(self) -> Wakeup | None:
         """When the erased actor is needed next. Its reminders do not count."""
-        dues = [record.due for record in self._reminders.records.values() if record.type == WAKING_TYPE]
-        return Wakeup(min(dues)) if dues else None
+        waking = (record for record in self._reminders.records.values() if record.type == WAKING_TYPE)
+        return min((Wakeup(record.due, record.set_time) for record in waking), default=None)
 
     def _take_delayed(self, name: str) -> DelayedRecord:
         delayed = records.decode_delayed(self._reminders.records[name].body)
@@ -258,6 +269,7 @@ class Outbox:
         self._timer.update()
 
     def _set_due(self, name: str, due: float | None) -> None:
+        self._latest_time = max(self._latest_time, self._clock.time())
         self._schedule.set(name, due)
         if self._is_running and self.cell.exit is None:
             self._timer.update()
@@ -265,6 +277,10 @@ class Outbox:
     def _do_due_work(self) -> None:
         now, self._is_save_due = self._clock.time(), False
         self._schedule.set(SAVE, None)
+        if now < self._latest_time - MAX_SKEW_SECONDS:  # The clock was set back.
+            self._latest_time = now
+            for waiting in filter(self._schedule.__contains__, self._channels):
+                self._schedule.set(waiting, now)
         while (name := self._schedule.pop_due(now)) is not None:
             if name in self._channels:
                 self._start_courier(self._channels[name])
@@ -279,6 +295,8 @@ class Outbox:
         if not self._is_running or channel in self._couriers or channel.name not in self._channels:
             return
         self._schedule.set(channel.name, None)
+        if self._is_finishing and self._is_stopping_relative(channel):
+            return
         if channel.letters and not channel.has_stored_letters():  # Their commit starts the courier.
             return
         self._couriers[channel] = self.cell.system.create_task(self._run_courier(channel), f"{self.cell.path}: post")
@@ -323,16 +341,29 @@ class Outbox:
         """The couriers outlast the timers, until ``close``."""
 
     async def finish(self, seconds: float) -> None:
-        """The actor has ended itself: deliver and release what is possible within ``seconds``."""
+        """The actor ends in an orderly way: deliver and release what is possible within ``seconds``."""
         self._is_finishing, deadline = True, self._clock.monotonic() + seconds
         for channel in list(self._channels.values()):
             if channel.state.path and not channel.state.attempts and not channel.letters:
                 self._start_courier(channel)
         while (remaining := deadline - self._clock.monotonic()) > 0:
             await wait_until_done(self._clock, remaining, [self.store()])
-            if not (couriers := [task for channel, task in self._couriers.items() if channel.state.path]):
+            channels = [item for item in self._couriers if item.state.path and not self._is_stopping_relative(item)]
+            if not (couriers := [self._couriers[channel] for channel in channels]):
                 return
             await wait_until_done(self._clock, deadline - self._clock.monotonic(), couriers)
+
+    def _is_stopping_relative(self, channel: Channel) -> bool:
+        """Whether the sender is stopped from above, and the receiver waits for that or is stopped too."""
+        cell, path = self.cell, channel.state.path
+        if cell.exit is None or cell.exit.reason != SHUTDOWN or channel.state.node:
+            return False
+        ancestor = cell.parent
+        while ancestor is not None:
+            if path == ancestor.path or (ancestor.exit is not None and path.startswith(f"{ancestor.path}/")):
+                return True
+            ancestor = ancestor.parent
+        return not path
 
     def close(self) -> None:
         self._is_running = False

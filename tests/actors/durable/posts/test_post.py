@@ -31,10 +31,12 @@ from actors import (
     migration,
     wait,
 )
+from actors.clock import LoopClock
 from actors.durable.posts import courier, outbox
 from actors.durable.posts.records import discard_failed, retry_failed
 from actors.message import Parcel, Release
 from actors.testing import MemoryStore
+from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from tests.actors.durable.posts.stored import edit, find_unsent, list_traces
 
 HOUR = 3600.0
@@ -202,6 +204,33 @@ async def test_start_stop_a_task_and_a_later_reply_can_post(store):
         assert await office.read("b") == ["start", "later", "task", "stop"]
 
 
+@pytest.mark.parametrize("work", ["task", "delay", "release"])
+async def test_the_outbox_goes_on_after_a_refusal_that_has_waited_for_the_disk(store, work):
+    """SEMANTICS 27.1, 27.8"""
+
+    async def post_soon(desk):
+        await asyncio.sleep(1.0)
+        desk.post("b", "note")
+
+    def change_and_refuse(desk):
+        desk.notes.append("refused")
+        if work == "task":
+            desk.context.task(post_soon(desk), "post")
+        store.seconds = 4.5
+        refuse(desk)
+
+    async with open_office(store, idle_seconds=HOUR) as office:
+        if work != "task":
+            await office.post("a", "b", "note", delay_seconds=2.0 if work == "delay" else 0.0)
+            await asyncio.sleep(1.0)
+        with pytest.raises(Refused):
+            await office.run("a", change_and_refuse)
+        store.seconds = 0.001
+        await asyncio.sleep(15.0)
+        assert await office.read("b") == ["note"]
+        assert list_traces(store) == []
+
+
 async def test_a_message_arrives_with_its_exact_values_and_a_reply_is_discarded(store):
     class Priced(Ask[Decimal]):
         price: Decimal
@@ -304,6 +333,29 @@ async def test_a_slow_later_handler_runs_once_and_holds_back_the_next_message(of
     assert await office.read("b") == ["first", "slow", "slow", "last"]
 
 
+@pytest.mark.parametrize("is_later", [False, True])
+async def test_the_end_of_the_sender_does_not_abandon_a_handler(office, is_later):
+    """SEMANTICS 27.2"""
+
+    async def work(desk):
+        desk.notes.append("begun")
+        await asyncio.sleep(2.0)
+        desk.notes.append("done")
+
+    async def work_while_asked(desk):
+        if is_later:
+            return desk.context.later(work(desk), while_asked=True)
+        async with desk.context.while_asked():
+            return await work(desk)
+
+    ACTIONS["slow"] = work_while_asked
+    await office.post("a", "b", "slow")
+    await asyncio.sleep(1.0)
+    office.system.kill("desks/a")
+    await asyncio.sleep(60.0)
+    assert (await office.read("a"), await office.read("b")) == ([], ["begun", "done"])
+
+
 async def test_later_handlers_follow_each_other_without_a_back_off(office):
     async def finish(desk):
         await asyncio.sleep(0.01)
@@ -327,6 +379,24 @@ async def test_a_stashed_message_keeps_its_place(office):
     await office.run("b", lambda desk: desk.context.unstash())
     await asyncio.sleep(1.0)
     assert await office.read("b") == ["first", "stashed", "second", "third"]
+
+
+@pytest.mark.parametrize("seconds", [2 * HOUR + 100.0, 2 * HOUR + 400.0])
+async def test_a_message_that_is_stashed_for_hours_is_stashed_once_and_keeps_its_place(store, seconds):
+    """SEMANTICS 27.2"""
+
+    def stash(desk):
+        desk.notes.append("stashed")
+        return desk.context.stash()
+
+    ACTIONS["note"] = stash
+    async with open_office(store, idle_seconds=24 * HOUR) as office:
+        await office.post("a", "b", "note", "next")
+        await asyncio.sleep(seconds)
+        del ACTIONS["note"]
+        await office.run("b", lambda desk: desk.context.unstash())
+        await asyncio.sleep(1.0)
+        assert await office.read("b") == ["stashed", "note", "next"]
 
 
 async def test_a_receiver_that_is_idle_at_once_gets_its_message(store):
@@ -496,6 +566,20 @@ async def test_a_handler_that_has_stored_a_part_of_its_changes_does_not_run_agai
         assert await office.read("b") == ["part", "bad"]
 
 
+async def test_a_later_task_that_is_cancelled_after_a_change_does_not_run_again(store, office):
+    """SEMANTICS 27.5"""
+
+    async def change_and_await_cancelled(desk):
+        desk.notes.append("half")
+        (cancelled := asyncio.Future()).cancel()
+        await cancelled
+
+    ACTIONS["note"] = lambda desk: desk.context.later(change_and_await_cancelled(desk))
+    await office.post("a", "b", "note")
+    await asyncio.sleep(60.0)
+    assert (await office.read("b"), find_unsent(store, "desks/a")[0].has_failed) == (["half"], True)
+
+
 async def test_a_later_handler_without_stored_changes_runs_again_after_a_kill(office):
     """SEMANTICS 27.5"""
 
@@ -511,6 +595,26 @@ async def test_a_later_handler_without_stored_changes_runs_again_after_a_kill(of
     assert office.system.kill("desks/b")
     await asyncio.sleep(60.0)
     assert await office.read("b") == ["other", "slow"]
+
+
+@pytest.mark.parametrize("is_later", [False, True])
+async def test_the_changes_of_start_do_not_make_an_interrupted_message_fail(store, is_later):
+    """SEMANTICS 27.5"""
+
+    class CountingDesk(Desk):
+        starts: Durable[int] = 0
+
+        async def start(self) -> None:
+            self.starts += 1
+
+    ACTIONS["note"] = lambda desk: desk.context.later(asyncio.sleep(HOUR)) if is_later else desk.context.stash()
+    async with open_office(store, CountingDesk) as office:
+        await office.post("a", "b", "note")
+        await asyncio.sleep(1.0)
+        del ACTIONS["note"]
+        office.system.kill("desks/b")
+        await asyncio.sleep(60.0)
+        assert await office.read("b") == ["note"]
 
 
 async def test_a_missing_receiver_and_a_failing_store_never_make_a_message_fail(store, office):
@@ -532,6 +636,19 @@ async def test_a_missing_receiver_and_a_failing_store_never_make_a_message_fail(
     store.commit = commit
     await asyncio.sleep(HOUR)
     assert await late.ask(Read()) == ["patient"]
+
+
+@pytest.mark.parametrize("idle_seconds", [5.0, 24 * HOUR], ids=["idle key", "active key"])
+async def test_a_waiting_message_is_retried_after_the_clock_is_set_back(store, idle_seconds):
+    """SEMANTICS 27.4"""
+    clock = SkewedClock(LoopClock())
+    async with open_office(store, idle_seconds=idle_seconds, clock=clock) as office:
+        await office.run("a", lambda desk: desk.context.post(office.system.ref("late"), Note("note")))
+        await asyncio.sleep(200.0)
+        clock.skew_seconds = -1e7
+        late = await office.system.spawn(Desk, "late", name="late")
+        await asyncio.sleep(400.0)
+        assert (await late.ask(Read()), list_traces(store)) == (["note"], [])
 
 
 async def test_a_receiver_without_durable_fields_gets_nothing_and_the_message_fails(store, office):
@@ -646,6 +763,28 @@ async def test_a_new_actor_of_an_erased_key_inherits_only_the_messages(store, se
     assert list_traces(store) == []
 
 
+@pytest.mark.parametrize("is_erased", [False, True])
+async def test_a_child_that_its_parent_stops_releases_its_channels(store, office, is_erased):
+    """SEMANTICS 27.7, 27.8"""
+
+    class Leaver(Desk):
+        async def stop(self, exit) -> None:
+            self.post("b", "last")
+            if is_erased:
+                self.post("a", "too late")
+
+    async def use_child(desk):
+        helper = await desk.context.spawn(Leaver, "child", name="child")
+        await helper.ask(Run("post"))
+        await asyncio.sleep(1.0)
+        return desk.context.erase() if is_erased else await desk.context.stop_child(helper)
+
+    ACTIONS["post"] = lambda desk: desk.post("b", "first")
+    await office.run("a", use_child)
+    await asyncio.sleep(60.0)
+    assert (await office.read("b"), list_traces(store), STARTS.count("a")) == (["first", "last"], [], 1)
+
+
 async def test_the_release_of_a_channel_does_not_bring_an_erased_receiver_back(store, office):
     """SEMANTICS 27.7"""
     ACTIONS["end"] = lambda desk: desk.context.erase()
@@ -695,5 +834,5 @@ async def test_a_posted_job_is_submitted_once_also_to_a_full_queue(store):
         await asyncio.sleep(HOUR / 2)
         assert [await job.result() for job in await list_jobs(jobs)] == ["A", "B", "C"]
         await asyncio.sleep(3 * HOUR)
-    assert runs == list("abcde")
+    assert sorted(runs) == list("abcde")  # Several workers begin in any order.
     assert list_traces(store) == []
