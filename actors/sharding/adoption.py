@@ -2,7 +2,8 @@
 
 An SQLite file has that state under the actor's path, and a shared store under the name of a system and the path. Only
 the running program knows which paths are keys, so an import cannot rename the others. Instead, the first system that
-starts such an actor moves the state under its own name.
+starts such an actor moves the state under its own name. The descendants of an actor in a worker process move with
+that state. Without it, they cannot be told from the keys that other systems share, and stay.
 
 A move may take several commits. The system therefore claims the path, and first stores its own name under
 ``MOVING_PREFIX``. After a crash, only that system continues the move, so no state ends up with two systems.
@@ -60,7 +61,13 @@ class Adoption:
         )
         if isinstance(moving, Stored) and moving.state is not None:
             return moving.state == self._system.name.encode()
-        return bool(below) or state != Stored() or rate != Stored()
+        if state != Stored() or rate != Stored() or any(key.startswith(f"{path}//") for key in below):
+            return True
+        if below and not await journal.list_keys(f"{self._prefix}{path}/", "", 1):
+            event = "the stored descendants of a placed actor are not used, because they may be shared keys"
+            remedy = f"if they were imported, import them again under names that begin with {self._prefix}"
+            warn_once(event, path, actor=path, remedy=remedy)
+        return False
 
     async def _move_under_claim(self, path: str, has_subtree: bool) -> None:
         clock, lease = self._system.clock, self._journal.lease

@@ -17,12 +17,15 @@ from actors.log import log
 from actors.message import Outcome, Parcel, Postal, Receipt, Release
 from actors.ref import Down, Ref
 from actors.remote_errors import FrameTooLarge
+from actors.supervision import Backoff
 
 MAX_WINDOW = 64
 ATTEMPT_SECONDS = 300.0
 """A receiver that has neither answered nor ended after this time gets the letter again."""
 MAX_CRASHES = 10
-"""A letter has failed after this many attempts that were its own fault. They take about a quarter of an hour."""
+"""A letter has failed after this many attempts that were its own fault. They take about half an hour."""
+CRASH_BACKOFF = Backoff(20.0, 300.0)
+"""It begins above the period of the default restart limit, so that a few such letters do not end the receiver."""
 QUIET_ATTEMPTS = 3
 """So many attempts may settle nothing before that is logged, as happens when a key moves."""
 MAX_TICKETS = 3
@@ -203,7 +206,8 @@ class Courier:
 
     def postpone(self, error: str) -> None:
         channel, system = self._channel, self._cell.system
-        channel.due = system.clock.time() + RETRY_BACKOFF._compute_delay(channel.state.attempts, system.random)
+        backoff = CRASH_BACKOFF if channel.state.crashes else RETRY_BACKOFF
+        channel.due = system.clock.time() + backoff._compute_delay(channel.state.attempts, system.random)
         channel.state.attempts += 1
         channel.state.error = error[:MAX_ERROR_CHARACTERS].encode(errors="replace").decode()
         self._outbox.note_change(channel)

@@ -97,6 +97,8 @@ class Bell(Actor):
 
 
 class Tower(Actor):
+    height: Durable[int] = 0
+
     async def start(self) -> None:
         self.rung = asyncio.Event()
         await self.context.spawn(Keyed(lambda key: Bell(key, self.rung)), name="bells")
@@ -111,8 +113,20 @@ async def test_the_reminder_of_a_key_in_a_worker_process_is_found():
     store, key = SharedMemoryStore(lease_seconds=300.0), "tower/bells/a"
     reminders = {"ring": ReminderRecord(type_name(Ring), b"\x80", 1.0)}
     mark = Change(format_mark_key(1.0, key), encode(Wakeup(1.0)))
-    store.states.apply([Change(key, encode({"//reminders": reminders})), mark])
+    store.states.apply([Change("tower", encode({"height": 1})), Change(key, encode({"//reminders": reminders})), mark])
     async with System("web-1", store=store) as system:
         await system.spawn_node("far")
         await (await system.spawn(Tower, name="tower", node="far")).ask(Wait(), 240.0)
     assert [key for key, _ in await store.states.scan("") if "/web-1/" not in key] == []
+
+
+@pytest.mark.real_loop
+@pytest.mark.slow
+async def test_a_placed_actor_does_not_take_the_keys_that_other_systems_share(warnings):
+    store = SharedMemoryStore(lease_seconds=300.0)
+    store.states.apply([Change("tower/bells/a", encode({"rings": 5}))])
+    async with System("web-1", store=store) as system:
+        await system.spawn_node("far")
+        await system.spawn(Tower, name="tower", node="far")
+    assert await store.states.scan("tower/") == [("tower/bells/a", encode({"rings": 5}))]
+    assert any("may be shared keys" in entry["event"] for entry in warnings)

@@ -463,6 +463,17 @@ async def test_a_crash_of_the_receiver_is_retried(office):
     assert await office.read("b") == ["first", "second", "third"]
 
 
+async def test_the_retries_of_a_few_crashing_messages_stay_within_the_restart_limit(store, office):
+    """SEMANTICS 27.4"""
+    ACTIONS["bad"] = crash
+    receiver = await office.system.spawn(Desk, "x", name="x")
+    for name in "abcd":
+        await office.run(name, lambda desk: desk.context.post(receiver, Note("bad")))
+    await asyncio.sleep(HOUR)
+    assert [find_unsent(store, f"desks/{name}")[0].has_failed for name in "abcd"] == [True] * 4
+    assert await receiver.ask(Read()) == []
+
+
 async def crash_later(desk):
     await asyncio.sleep(0.1)
     crash(desk)
