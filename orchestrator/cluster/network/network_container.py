@@ -14,14 +14,15 @@ from orchestrator.apiserver.flags import DEFAULT_NODE_PORTS, NODE_PORT_FLAG, par
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host.privileges import read_lowest_bindable_port
+from orchestrator.cluster.network.process_ranges import divide_pod_range
 from orchestrator.cluster.network.router import RouterSetup
-from orchestrator.cluster.network.service_range import derive_loopback_address
+from orchestrator.cluster.network.service_range import derive_loopback_address, is_container_range
 from orchestrator.cluster.nodes.engines import find_cluster_engine
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, compute_owner_hash
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect
 from orchestrator.kubelet.runtime.docker.network.network_container import NetworkContainer, NetworkContainerKeeper
-from orchestrator.kubelet.runtime.docker.network.pod_network import network_for_service_range
+from orchestrator.kubelet.runtime.docker.network.pod_network import DockerNetwork, network_for_service_range
 from orchestrator.kubelet.runtime.docker.network.sandbox_routes import SandboxRoutes
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import HostPort
@@ -42,6 +43,14 @@ FIRST_PUBLISHED_PORT = 61500
 """Above the ports that the kernel chooses for clients, and unlikely to be the port of a Service."""
 
 
+def plan_engine_network(owner: str, services: ipaddress.IPv4Network) -> DockerNetwork:
+    """Where other daemons can have process pods behind a switch, the engine leaves their addresses alone."""
+    network = network_for_service_range(owner, services)
+    if network.pods is None or not is_container_range(str(services)):
+        return network
+    return network._replace(local_pods=divide_pod_range(network.pods)[0])
+
+
 class ContainerServiceAddresses:
     """The ``ServiceAddresses`` of a daemon that uses the network container.
 
@@ -53,7 +62,7 @@ class ContainerServiceAddresses:
         self.cidr = config.service_cidr
         services, path = ipaddress.IPv4Network(self.cidr), config.data_dir / NETWORK_DIRECTORY / "socket"
         self.engine = DockerEngine(find_cluster_engine(config.data_dir))
-        self.network = network_for_service_range(compute_owner_hash(config.data_dir), services)
+        self.network = plan_engine_network(compute_owner_hash(config.data_dir), services)
         self.sockets = ContainerSockets(path, services)
         self._config, owner = config, compute_owner_hash(config.data_dir)
         self.router = RouterClient(self.sockets, path.parent, lambda: self._router_addresses)

@@ -30,13 +30,16 @@ def choose_loopback_range(config: ClusterConfig, cluster: str) -> IPv4Network:
     return ranges[(derive_owner_number(cluster) + number) % len(ranges)]  # Other clusters may use this machine too.
 
 
-def choose_switched_range(config: ClusterConfig, pods: IPv4Network) -> IPv4Network:
-    """This daemon's part of the cluster's range ``pods``. Raises ``StartError`` if there is none.
-
-    The first daemon has a quarter, further members share the next, and joined nodes the second half.
-    """
+def divide_pod_range(pods: IPv4Network) -> tuple[IPv4Network, IPv4Network, IPv4Network]:
+    """The first daemon has a quarter, further members share the next, and joined nodes the second half."""
     lower, joined = pods.subnets()
     first, members = lower.subnets()
+    return first, members, joined
+
+
+def choose_switched_range(config: ClusterConfig, pods: IPv4Network) -> IPv4Network:
+    """This daemon's part of the cluster's range ``pods``. Raises ``StartError`` if there is none."""
+    first, members, joined = divide_pod_range(pods)
     if (position := _find_join_position(config)) is not None:
         ranges = list(joined.subnets(new_prefix=FURTHER_PREFIX))
         if 0 <= position < len(ranges):

@@ -7,8 +7,10 @@ import pytest
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
+from orchestrator.cluster.network.network_container import plan_engine_network
 from orchestrator.cluster.network.process_ranges import choose_loopback_range, choose_switched_range
 from orchestrator.cluster.network.service_range import LOOPBACK_POOL
+from orchestrator.kubelet.runtime.docker.network.pod_network import network_spec
 from orchestrator.kubelet.runtime.process.addresses import LOOPBACK
 
 PODS = IPv4Network("10.160.32.0/19")
@@ -44,6 +46,20 @@ def test_no_two_daemons_share_an_address(tmp_path, cluster_cidr):
     shared = [choose_loopback_range(config, "cluster") for config in daemons]
     assert not overlap([*shared, IPv4Network(LOOPBACK_POOL.network)])
     assert all(network.subnet_of(LOOPBACK) for network in shared)
+
+
+def find_engine_range(services):
+    [ipam] = network_spec(plan_engine_network("owner", IPv4Network(services)), 28)["IPAM"]["Config"]
+    return IPv4Network(ipam["IPRange"])
+
+
+def test_a_server_on_a_container_engine_gives_out_no_address_of_another_daemons_process_pods(tmp_path):
+    _, *others = list_daemons(tmp_path, "")
+    assert not overlap([find_engine_range("10.160.0.0/19"), *(choose_switched_range(other, PODS) for other in others)])
+
+
+def test_a_container_engine_has_all_pod_addresses_next_to_a_configured_service_range():
+    assert str(find_engine_range("10.50.0.0/24")) == "10.50.1.0/24"
 
 
 def test_a_single_daemon_keeps_its_range_as_the_first_member(tmp_path):

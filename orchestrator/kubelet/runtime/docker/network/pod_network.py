@@ -38,7 +38,9 @@ class DockerNetwork(NamedTuple):
     range: ipaddress.IPv4Network
     ipv6: ipaddress.IPv6Network | None = None
     pods: ipaddress.IPv4Network | None = None
-    """The part of ``range`` from which containers get their addresses. None: all of it."""
+    """The part of ``range`` that is for pods. None: all of it."""
+    local_pods: ipaddress.IPv4Network | None = None
+    """The part of ``pods`` from which this engine gives out addresses. None: all of it."""
 
     @property
     def gateway(self) -> ipaddress.IPv4Address:
@@ -130,7 +132,7 @@ def network_spec(network: DockerNetwork, version: int) -> dict[str, Any]:
     ranges: list[Network] = [subnet for subnet in (network.range, network.ipv6) if subnet]
     ipam_configs = [{"Subnet": str(subnet), "Gateway": str(subnet[1])} for subnet in ranges]
     if network.pods is not None:
-        ipam_configs[0] |= {"IPRange": str(network.pods), "Gateway": str(network.gateway)}
+        ipam_configs[0] |= {"IPRange": str(network.local_pods or network.pods), "Gateway": str(network.gateway)}
     elif version >= ROUTABLE_SINCE:
         options |= {f"{BRIDGE_OPTION_PREFIX}.gateway_mode_ipv{subnet.version}": "nat-unprotected" for subnet in ranges}
     return {
