@@ -191,6 +191,26 @@ def test_a_shared_network_is_reported_and_no_server_of_the_machine_stands_in_for
 
 
 @pytest.mark.nightly
+def test_a_pod_gets_no_service_address_at_which_a_server_of_the_machine_would_answer(machine):
+    """That is right only for a Service without a selector, and for a server in a pod with the host's network."""
+    machine.deny_pasta()
+    machine.start_in_background(serve("machine", 6379))
+    machine.wait("ss -Hltn sport 6379")
+    machine.run(UP)
+    machine.start_pod("host", serve("host", 7000), hostNetwork=True)
+    machine.wait("ss -Hltn sport 7000")
+    machine.apply(
+        build_service("db", 6379, 8000),
+        build_service("host", 7000, 7000),
+        build_service("manual", 6379, 6379, selector=None),
+    )
+    machine.start_pod("client", FOREVER)
+    assert run_in(machine, "client", "echo $DB_SERVICE_HOST") == "port-6379-is-in-use.see-podium-status.invalid\n"
+    assert run_in(machine, "client", f"{CURL} $HOST_SERVICE_HOST:7000 $MANUAL_SERVICE_HOST:6379") == "hostmachine"
+    machine.wait("podium status 2>&1 | grep 'stop the program that uses the port'")
+
+
+@pytest.mark.nightly
 def test_pods_of_an_earlier_release_go_on_and_get_their_own_network_at_the_next_full_start(machine):
     (old_tree := machine.user.home / "old").mkdir()
     machine.run(f"PYTHONPATH={extract_release(LAST_SHARED_RELEASE, old_tree)}:$PYTHONPATH; {UP}")

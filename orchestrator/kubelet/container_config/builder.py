@@ -256,6 +256,10 @@ class ConfigBuilder:
         services = list(filter(_is_api_service, await self._sources.list_services("default")))
         if spec.get("enableServiceLinks", True):
             services += await self._sources.list_services(namespace)
+        if self._strictness is not None:
+            from orchestrator.kubelet.runtime.process.machine_servers import hide_taken_addresses
+
+            services = await asyncio.to_thread(hide_taken_addresses, services)
         if self._api_address is None or (self._config.cluster_dns and not spec.get("hostNetwork")):
             return services
         host, port = self._api_address

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import msgspec
 
+from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.interception.exposure import (
     iter_servers,
@@ -51,6 +52,36 @@ def check_declared_ports(ports: Collection[tuple[str, int]]) -> None:
             "place of the pod, which shares the machine's network; stop that program, give the pod another port, or "
             "give pods their own network with pasta (see `podium doctor`)",
         )
+
+
+def hide_taken_addresses(services: list[Object]) -> list[Object]:
+    """Replace each ClusterIP at which a program other than Podium and its pods would answer. Blocking.
+
+    The replacement is a name that never resolves and tells the cause. Without any value, clients would use
+    ``localhost``. Only the first port counts, which is the one in the variable ``*_SERVICE_PORT``.
+    """
+    servers = [_find_substitute_server(service.get("spec", {})) for service in services]
+    if not any(servers):
+        return services
+    own = list_held_sockets(_list_podium_processes())[0]
+    return [
+        _hide_address(service) if server and f"socket:[{server[1]}]" not in own else service
+        for service, server in zip(services, servers, strict=True)
+    ]
+
+
+def _find_substitute_server(spec: Object) -> tuple[int, int] | None:
+    """A Service without a selector may be meant to lead to a program of the machine."""
+    if not (spec.get("selector") and spec.get("ports") and spec.get("clusterIP", "").startswith("127.")):
+        return None
+    port = spec["ports"][0]
+    kind = socket.SOCK_DGRAM if port.get("protocol") == "UDP" else socket.SOCK_STREAM
+    return _find_wildcard_server(spec["clusterIP"], port["port"], kind)
+
+
+def _hide_address(service: Object) -> Object:
+    name = f"port-{service['spec']['ports'][0]['port']}-is-in-use.see-podium-status.invalid"
+    return {**service, "spec": {**service["spec"], "clusterIP": name}}
 
 
 def _list_podium_processes() -> list[int]:
