@@ -55,11 +55,11 @@ class Adoption:
     async def _is_waiting(self, path: str, has_subtree: bool) -> bool:
         """Whether there is something for this system to move."""
         journal = self._journal
-        moving, state, rate, below = await asyncio.gather(
-            *(journal.load(prefix + path) for prefix in (MOVING_PREFIX, "", RATE_PREFIX)),
+        (moving, state, rate), below = await asyncio.gather(
+            asyncio.gather(*(journal.load(prefix + path) for prefix in (MOVING_PREFIX, "", RATE_PREFIX))),
             journal.list_below(f"{path}/" if has_subtree else f"{path}//"),
         )
-        if isinstance(moving, Stored) and moving.state is not None:
+        if moving.state is not None:
             return moving.state == self._system.name.encode()
         if state != Stored() or rate != Stored() or any(key.startswith(f"{path}//") for key in below):
             return True
