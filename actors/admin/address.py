@@ -78,10 +78,11 @@ def _parse_etcd(address: str, *, is_secure: bool) -> Any:
 
 
 def _create_tls_context(files: dict[str, str]) -> ssl.SSLContext:
+    from actors.durable.etcd_client import create_tls_context  # aiohttp is optional
+
     if missing := [path for path in files.values() if not os.path.isfile(path)]:
         raise ValueError(f"there is no file {missing[0]}")
-    context = ssl.create_default_context(cafile=files.get("cacert"))
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # It refuses authorities that etcd accepts.
+    context = create_tls_context(files.get("cacert"))
     if "cert" in files:
         context.load_cert_chain(files["cert"], files.get("key"))
     return context

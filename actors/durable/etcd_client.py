@@ -38,6 +38,17 @@ class TokenRefused(EtcdRefused):
     """etcd asks for a new token. Nothing was done."""
 
 
+def create_tls_context(authorities: str | None = None) -> ssl.SSLContext:
+    """Trusts the file ``authorities``, or those of the system. Python's own context refuses some that Go accepts."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    if authorities is None:
+        context.load_default_certs()
+    else:
+        context.load_verify_locations(authorities)
+    return context
+
+
 class EtcdClient:
     """Uses the first of ``endpoints`` that serves a call within ``seconds``.
 
@@ -68,13 +79,8 @@ class EtcdClient:
             self._http = aiohttp.ClientSession(connector=connector, timeout=self._timeout, headers=REQUIRE_LEADER)
 
     def _create_default_tls_context(self) -> ssl.SSLContext | bool:
-        """Trusts the system's authorities. aiohttp's own context refuses some that Go accepts."""
-        if not any(endpoint.startswith("https:") for endpoint in self._endpoints):
-            return True
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        context.load_default_certs()
-        return context
+        is_secure = any(endpoint.startswith("https:") for endpoint in self._endpoints)
+        return create_tls_context() if is_secure else True
 
     async def close(self) -> None:
         http, self._http = self._http, None
