@@ -14,23 +14,13 @@ from actors.durable.layout import UNFINISHED
 from actors.durable.posts.records import decode_leftovers, encode_leftovers, list_unsent
 from actors.durable.reminders import ReminderRecord
 from actors.durable.replies import Replies
-from actors.durable.snapshot import (
-    LEFTOVERS_PREFIX,
-    REMINDERS,
-    TOMBSTONE,
-    Event,
-    Snapshot,
-    decode_snapshot,
-    encode_snapshot,
-)
-from actors.durable.state import CHANGES, FIELDS, REPLY_EVENT_PREFIXES
+from actors.durable.snapshot import LEFTOVERS_PREFIX, REMINDERS, TOMBSTONE, Event, Snapshot, encode_snapshot
+from actors.durable.state import REPLY_EVENT_PREFIXES, read_contents
 from actors.durable.store import Stored
 from actors.durable.subscriptions import Record
 from actors.durable.wakeups import TOPIC_SUFFIX
 from actors.jobs.job import JobRecord
 
-_decode_event = msgspec.msgpack.Decoder(tuple[str, msgspec.Raw]).decode
-_decode_reminders = msgspec.msgpack.Decoder(dict[str, ReminderRecord | None]).decode
 _encode = msgspec.msgpack.encode
 
 
@@ -63,24 +53,13 @@ class State:
         if _has_leftovers(stored):
             self.reminders = decode_leftovers(stored.state or b"")
             return
-        if stored.state is not None:
-            self.snapshot = decode_snapshot(stored.state)
-        reminders = _decode_reminders(self.snapshot.reminders) if self.snapshot.reminders else {}
-        changes: list[msgspec.Raw] = []
-        for name, raw in map(_decode_event, stored.events):
-            if name == REMINDERS:
-                reminders |= _decode_reminders(raw)
-            elif name == FIELDS:
-                self.snapshot, changes = decode_snapshot(bytes(raw)), []
-            elif name == CHANGES:
-                changes.append(raw)
-            elif name.startswith("//"):
-                raise ValueError(f"the event {name} is of a later release")
-            else:
-                self.events.append(Event(name, bytes(raw)))
-        if changes:
-            apply_changes(self.snapshot, changes)
-        self.reminders = {name: record for name, record in reminders.items() if record}
+        contents = read_contents(stored)
+        if unknown := [event.name for event in contents.events if event.name.startswith("//")]:
+            raise ValueError(f"the event {unknown[0]} is of a later release")
+        self.snapshot, self.events = contents.snapshot, contents.events
+        if contents.changes:
+            apply_changes(self.snapshot, contents.changes)
+        self.reminders = {name: record for name, record in contents.reminders.items() if record}
 
     def encode(self, max_bytes: float = math.inf) -> Stored:
         self.snapshot.reminders = _encode(self.reminders) if self.reminders else b""
