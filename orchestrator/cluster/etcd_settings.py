@@ -24,7 +24,7 @@ def parse_etcd_settings(section: dict[str, Any], folder: Path) -> EtcdSettings:
     paths = {
         field: _resolve_file(name, section[name], folder) for name, field in FILE_FIELDS.items() if name in section
     }
-    settings = EtcdSettings(**paths, user=section.get("user", ""), compact=section.get("compact", True))
+    settings = EtcdSettings(**paths, user=section.get("user", ""), compact=section.get("compact"))
     if settings.list_tls_files():
         try:
             settings.build_tls_context()
@@ -47,4 +47,4 @@ def format_etcd_settings(settings: EtcdSettings) -> dict[str, Any]:
     """The section from which ``parse_etcd_settings`` recreates ``settings``; empty for the defaults."""
     section: dict[str, Any] = {name: getattr(settings, field) for name, field in FILE_FIELDS.items()}
     section = {name: str(value) for name, value in (section | {"user": settings.user}).items() if value}
-    return section if settings.compact else section | {"compact": False}
+    return section if settings.compact is None else section | {"compact": settings.compact}

@@ -6,9 +6,10 @@ from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
 
 
-def test_the_settings_reach_a_detached_daemon_without_the_password(tmp_path: Path) -> None:
+@pytest.mark.parametrize("compact", [False, True])
+def test_the_settings_reach_a_detached_daemon_without_the_password(tmp_path: Path, compact: bool) -> None:
     (tmp_path / "password").write_text("secret\n")
-    section = {"user": "podium", "passwordFile": "password", "compact": False}
+    section = {"user": "podium", "passwordFile": "password", "compact": compact}
     config = ClusterConfig(**settings({"store": "etcd://host:2379", "etcd": section}, tmp_path))
     assert document(config)["etcd"] == section | {"passwordFile": str(tmp_path / "password")}
     assert ClusterConfig(**settings(document(config))) == config

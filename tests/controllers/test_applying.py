@@ -111,6 +111,59 @@ async def test_two_controllers_keep_their_fields_of_one_object(cluster, owned):
     assert await list_event_messages(cluster, "UnknownManager") == []
 
 
+def apply_shared(obj, observed):
+    return Apply(build_config_map("shared", **{obj.spec["key"]: "1"}), owned=obj.spec.get("owned", False))
+
+
+async def read_shared(cluster):
+    await cluster.settle()
+    return set((await cluster.get("configmap/shared")).data)
+
+
+@WATCHED_OR_NOT
+@pytest.mark.parametrize("stem", ["", "n" * 200], ids=["short", "long"])
+async def test_two_objects_keep_their_fields_of_a_shared_object(cluster, owns, stem):
+    await cluster.run(define_controller(apply_shared, owns=owns))
+    await cluster.apply([build_tenant(stem + name, key=name) for name in "abc"])
+    assert await read_shared(cluster) == {"a", "b", "c"}
+    await cluster.apply(build_tenant(stem + "a", key="new"))
+    assert await read_shared(cluster) == {"new", "b", "c"}
+    await cluster.delete(f"tenant/{stem}b")
+    assert await read_shared(cluster) == {"new", "b", "c"}
+    await cluster.faults.kill("tenants")
+    await cluster.advance(minutes=1)
+    assert await read_shared(cluster) == {"new", "c"}
+    assert len((await cluster.get("configmap/shared")).metadata.managedFields) == 2
+    assert await list_event_messages(cluster, "UnknownManager") == []
+
+
+async def test_the_fields_of_an_object_outside_the_limits_are_kept(cluster):
+    ref = await cluster.run(define_controller(apply_shared))
+    await cluster.apply([build_tenant(name, key=name) for name in "ab"])
+    await cluster.settle()
+    await cluster.system.stop_actor(ref)
+    await cluster.patch("tenant/a", {"metadata": {"labels": {"shard": "1"}}})
+    await cluster.run(type("Tenants", (define_controller(apply_shared),), {}, labels={"tenants.example.com": "shard"}))
+    assert await read_shared(cluster) == {"a", "b"}
+
+
+async def test_an_owner_shares_its_object_and_can_release_it(cluster):
+    await cluster.run(define_controller(apply_shared))
+    for name, key, owned, keys in (("a", "a", True, "a"), ("b", "b", False, "ab"), ("a", "c", False, "bc")):
+        await cluster.apply(build_tenant(name, key=key, owned=owned))
+        assert await read_shared(cluster) == set(keys)
+    assert "ownerReferences" not in (await cluster.get("configmap/shared")).metadata
+
+
+@pytest.mark.parametrize("old", [SHARED_MANAGER, "old#default/a", "old#default/deleted"])
+async def test_a_field_that_a_former_manager_has_applied_to_a_shared_object_is_removed(cluster, old):
+    shared = build_config_map("shared", dropped="1") | {"metadata": {"name": "shared", "namespace": "default"}}
+    await cluster.client.apply(CONFIGMAPS, shared, manager=old)
+    await cluster.run(define_controller(apply_shared, former_managers=["old"]))
+    await cluster.apply(build_tenant(key="a"))
+    assert await read_shared(cluster) == {"a"}
+
+
 async def run_earlier_version(cluster, name, **attributes):
     plan = Apply(build_config_map(kept="1", dropped="1"))
     ref = await cluster.run(define_controller(lambda obj, observed: plan, name, **attributes))

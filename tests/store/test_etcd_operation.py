@@ -231,7 +231,7 @@ async def test_without_compaction_only_the_mirror_forgets(tmp_path: Path) -> Non
                 await put(store, f"a/{number}")
             assert (await store.ask(Compact(8))).revision == 8
             assert (await call_etcd(url, "kv/range", old_revision))["count"] == "1"
-        async with start_store(url, retention=Retention(records=3)) as store:
+        async with start_store(url, retention=Retention(records=3), settings=EtcdSettings(compact=True)) as store:
             assert await list_keys(store) == [f"a/{number}" for number in range(8)]
             assert (await store.ask(StoreStatus())).compacted == 5, "the start does not replay all history"
             await store.ask(Compact(8))

@@ -1,16 +1,20 @@
 """Requests to the store over etcd have the results of the built-in store, even if the mirror is outdated."""
 
 import itertools
+from contextlib import nullcontext
 
 import pytest
 
 from actors import System
+from orchestrator.store.etcd_backend import store as store_module
 from orchestrator.store.etcd_backend.batches import EtcdBatchWriter
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdCompacted, EtcdRefused
 from orchestrator.store.etcd_backend.compaction import EtcdCompactor
 from orchestrator.store.etcd_backend.messages import KeyValue, WatchEvent
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.etcd_backend.rollback import EtcdRolledBack, RollbackRecord, verify_history
+from orchestrator.store.etcd_backend.settings import EtcdSettings
+from orchestrator.store.etcd_backend.store import EtcdStore
 from orchestrator.store.etcd_backend.transactions import EtcdTxnRunner
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.proposals import to_command
@@ -19,6 +23,7 @@ from orchestrator.store.protocol import (
     Batch,
     Change,
     ChangeOutcome,
+    Compact,
     Compare,
     CompareRelation,
     CompareTarget,
@@ -31,6 +36,7 @@ from orchestrator.store.protocol import (
 )
 from tests.store.conformance import error_code, subscribe
 from tests.store.etcd_stores import call_etcd, encode_key, put, start_etcd_store, start_store
+from tests.support.degradations import read_causes
 
 pytestmark = pytest.mark.real_loop
 CHANGES = [
@@ -133,6 +139,35 @@ async def test_a_refused_compaction_is_a_failure(client):
     with pytest.raises(EtcdRefused, match="future revision"):
         await compactor.compact(9)
     assert compactor.has_failed
+
+
+@pytest.mark.parametrize(
+    ("key", "is_deleted", "compact", "is_compacted"),
+    [
+        *((key, False, None, False) for key in ("/registry/a", "podium-requests0", "podium.", "podium0")),
+        ("lock", True, None, False),
+        ("podium/a", False, None, True),
+        ("podium-requests/a", False, None, True),
+        ("other", False, True, True),
+    ],
+)
+async def test_by_default_an_etcd_that_another_program_uses_is_not_compacted(
+    bridge_url, monkeypatch, key, is_deleted, compact, is_compacted
+):
+    if not is_deleted:
+        monkeypatch.setattr(store_module, "FOREIGN_CHANGE_SECONDS", 0)
+    settings = EtcdSettings() if compact is None else EtcdSettings(compact=compact)
+    async with System() as system:
+        store = await system.spawn(lambda: EtcdStore([bridge_url], settings=settings))
+        await call_etcd(bridge_url, "kv/put", {"key": encode_key(key)})
+        if is_deleted:
+            await call_etcd(bridge_url, "kv/deleterange", {"key": encode_key(key)})
+        for name in "bcd":
+            await put(store, name)
+        assert (await store.ask(Compact(4))).revision == 4
+        with pytest.raises(EtcdRefused, match="compacted") if is_compacted else nullcontext():
+            assert (await call_etcd(bridge_url, "kv/range", {"key": encode_key(key), "revision": "2"}))["kvs"]
+        assert list(read_causes(system)) == ([] if is_compacted else ["etcd-shared"])
 
 
 async def test_a_watch_sees_the_writes_of_another_store(bridge_url):

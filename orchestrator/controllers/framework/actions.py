@@ -16,7 +16,8 @@ class Apply:
     """Create or change ``object`` by server-side apply, with the reconciled object as its owner if ``owned``.
 
     An owned ``Apply`` fails for an existing object that the reconciled object does not own. With ``adopt``, it takes
-    such an object, unless that has another controller. Nothing is sent if a watched object would not change.
+    such an object, unless that has another controller. Without ``owned``, each reconciled object keeps its own fields
+    of the object. Nothing is sent if a watched object would not change.
     """
 
     object: Object

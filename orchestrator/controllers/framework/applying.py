@@ -82,18 +82,19 @@ class Applier:
         else:
             live = await self._fetch_object(kind, metadata)
         conflicts = 0
+        manager = self._manager if action.owned else managers.build_sharing_manager(self._manager, owner.key)
         while True:
             if live is not None and action.owned:
                 self._require_ownership(owner, kind, live, may_adopt=action.adopt)
             try:
                 if live is None:
-                    return await self._send_manifest(kind, manifest, {"resourceVersion": NO_REVISION})
-                live = await self._take_over_fields(kind, live)
-                if self._is_applied(kind, manifest, live):
+                    return await self._send_manifest(kind, manifest, {"resourceVersion": NO_REVISION}, manager)
+                live = await self._take_over_fields(owner, kind, live, manager)
+                if self._is_applied(kind, manifest, live, manager):
                     return live
                 field = "uid" if conflicts == MAX_CONFLICTS else "resourceVersion"
                 precondition = {field: live["metadata"][field]} if action.owned else {}
-                return await self._send_manifest(kind, manifest, precondition)
+                return await self._send_manifest(kind, manifest, precondition, manager)
             except StatusError as error:
                 if error.code != 409 or conflicts == MAX_CONFLICTS or "resourceVersion" in metadata:
                     raise
@@ -110,23 +111,23 @@ class Applier:
                 raise
             return None
 
-    async def _send_manifest(self, kind: Kind, manifest: Object, precondition: Object) -> Object:
+    async def _send_manifest(self, kind: Kind, manifest: Object, precondition: Object, manager: str) -> Object:
         conditional = {**manifest, "metadata": {**precondition, **manifest["metadata"]}}
-        written = await self._controller.client.apply(kind, conditional, manager=self._manager)
-        if not self._is_applied(kind, manifest, written):
-            self._results.put(self._hash_result(manifest, written), None)
+        written = await self._controller.client.apply(kind, conditional, manager=manager)
+        if not self._is_applied(kind, manifest, written, manager):
+            self._results.put(self._hash_result(manifest, written, manager), None)
         return written
 
-    def _is_applied(self, kind: Kind, manifest: Object, live: Object) -> bool:
+    def _is_applied(self, kind: Kind, manifest: Object, live: Object, manager: str) -> bool:
         return (
-            is_unchanged(manifest, live, self._manager, is_custom=is_custom_group(kind.group))
-            or self._hash_result(manifest, live) in self._results
+            is_unchanged(manifest, live, manager, is_custom=is_custom_group(kind.group))
+            or self._hash_result(manifest, live, manager) in self._results
         )
 
-    def _hash_result(self, manifest: Object, live: Object) -> bytes:
+    def _hash_result(self, manifest: Object, live: Object, manager: str) -> bytes:
         content = {name: value for name, value in live.items() if name != "status" or name in manifest}
         content["metadata"] = {**live["metadata"], "resourceVersion": None, "managedFields": None}
-        fields = (find_applied_entry(live, self._manager) or {}).get("fieldsV1")
+        fields = (find_applied_entry(live, manager) or {}).get("fieldsV1")
         return sha256(msgspec.json.encode([manifest, content, fields], order="sorted")).digest()
 
     def _require_ownership(self, owner: View, kind: Kind, live: Object, *, may_adopt: bool) -> None:
@@ -149,28 +150,42 @@ class Applier:
         self._warn(owner, refused_apply.REASON, message + generation, annotations)
         raise errors.status(409, "AlreadyExists", f"Apply: {message}")
 
-    async def _take_over_fields(self, kind: Kind, live: Object) -> Object:
+    async def _take_over_fields(self, owner: View, kind: Kind, live: Object, manager: str) -> Object:
         """An apply removes only the fields that its own manager has applied before."""
-        former = self._former_managers.intersection(managers.list_appliers(live))
-        if not former or not (former := former - self._list_running_managers()):
+        others = set(managers.list_appliers(live)) - {manager}
+        if not others or not (former := self._select_former_managers(owner, live, others)):
             return live
         metadata = live["metadata"]
-        entries = managers.transfer_fields(live, former, self._manager)
+        entries = managers.transfer_fields(live, former, manager)
         change = {"metadata": {"resourceVersion": metadata["resourceVersion"], "managedFields": entries}}
         return await self._controller.client.patch(kind, metadata["name"], metadata.get("namespace", ""), change)
+
+    def _select_former_managers(self, owner: View, live: Object, appliers: set[str]) -> set[str]:
+        """Those of ``appliers`` under which this controller has written for ``owner``, or for a deleted object."""
+        names = {self._manager, *(self._former_managers - self._list_running_managers())}
+        reference, reconciled = controller_of(live["metadata"]), self._controller.cache(self._controller.kind)
+        former = set(names) if reference is None or reference["uid"] == owner.uid else set()
+        for name in names:
+            former.add(managers.build_sharing_manager(name, owner.key))
+            former |= managers.list_abandoned_managers(appliers, name, reconciled)
+        return former & appliers
 
     def _warn_of_stranded_fields(self, owner: View, kind: Kind, live: Object) -> None:
         """Another manager may be this controller before a renaming, or a controller in another process."""
         controller = self._controller
-        others = [name for name in managers.list_appliers(live) if name != self._manager]
-        for name in others:
-            if managers.may_be_former_manager(name, controller.kind) and name not in self._list_running_managers():
+        others = {name.partition(managers.KEY_SEPARATOR)[0] for name in managers.list_appliers(live)} - {self._manager}
+        for name in sorted(others):
+            if managers.may_be_former_manager(name, controller.kind) and not self._is_known_manager(name):
                 message = (
                     f"{kind.kind.lower()}/{live['metadata']['name']} has fields of the manager {name}, which "
                     f"{type(controller).__name__} will not remove. If that was its name, add it to former_managers. "
                     "If it is another controller, give that controller a manager."
                 )
                 self._warn(owner, "UnknownManager", message)
+
+    def _is_known_manager(self, name: str) -> bool:
+        known = self._former_managers | self._list_running_managers()
+        return managers.build_sharing_prefix(name) in map(managers.build_sharing_prefix, known)
 
     def _list_running_managers(self) -> set[str]:
         components = list_components(self._controller.context.system)

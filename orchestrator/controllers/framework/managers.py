@@ -5,6 +5,7 @@ from hashlib import sha256
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.managed_fields.field_sets import union
+from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import Kind
 from orchestrator.controllers.framework.unchanged import is_applied_entry
 
@@ -12,6 +13,7 @@ SHARED_MANAGER = "podium-controller"
 """The manager in the objects that any controller of Podium 0.8.0 or earlier has applied."""
 MAX_MANAGER_BYTES = 128
 """The API's limit."""
+KEY_SEPARATOR = "#"
 
 
 def build_default_manager(kind: Kind, name: str) -> str:
@@ -20,11 +22,33 @@ def build_default_manager(kind: Kind, name: str) -> str:
     return prefix + _shorten(name, MAX_MANAGER_BYTES - len(prefix))
 
 
-def _shorten(text: str, max_bytes: int) -> str:
+def build_sharing_manager(manager: str, key: str) -> str:
+    """``MANAGER#KEY``: the manager of the fields that the reconciled object ``key`` applies without being the owner."""
+    prefix = build_sharing_prefix(manager)
+    return prefix + _shorten(key, MAX_MANAGER_BYTES - len(prefix.encode()), digits=16)
+
+
+def build_sharing_prefix(manager: str) -> str:
+    return _shorten(manager, MAX_MANAGER_BYTES * 3 // 4) + KEY_SEPARATOR
+
+
+def list_abandoned_managers(appliers: Collection[str], manager: str, reconciled: Cache) -> set[str]:
+    """Those of ``appliers`` that stand for a deleted object of the controller ``manager``."""
+    prefix, abandoned = build_sharing_prefix(manager), set()
+    for name in appliers:
+        if name.startswith(prefix) and (key := name.removeprefix(prefix)) not in reconciled:
+            if reconciled.scope.contains(key.rpartition("/")[0], None):  # Otherwise it may only be out of sight.
+                abandoned.add(name)
+    if abandoned:  # A long key ends in a hash.
+        abandoned.difference_update(build_sharing_manager(manager, key) for key in reconciled.keys())  # noqa: SIM118
+    return abandoned
+
+
+def _shorten(text: str, max_bytes: int, digits: int = 8) -> str:
     encoded = text.encode()
     if len(encoded) <= max_bytes:
         return text
-    return encoded[: max_bytes - 8].decode(errors="ignore") + sha256(encoded).hexdigest()[:8]
+    return encoded[: max_bytes - digits].decode(errors="ignore") + sha256(encoded).hexdigest()[:digits]
 
 
 def list_appliers(live: Object) -> list[str]:

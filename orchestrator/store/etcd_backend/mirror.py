@@ -5,7 +5,7 @@ import heapq
 import itertools
 from pathlib import Path
 
-from orchestrator.store.etcd_backend.encoding import decode_value, to_store_revision
+from orchestrator.store.etcd_backend.encoding import REQUESTS_PREFIX, decode_value, to_store_revision
 from orchestrator.store.etcd_backend.encryption import SecretCipher, read_key_name
 from orchestrator.store.etcd_backend.messages import KeyValue, WatchEvent
 from orchestrator.store.log.encryption import SECRET_PREFIXES
@@ -32,6 +32,8 @@ class EtcdMirror:
         """The most recently written key under ``prefix`` as etcd sent it; None if that key has been deleted since."""
         self.etcd_revision = 0
         """The highest revision that etcd is known to have reached."""
+        self.foreign_change_at: int | None = None
+        """The timestamp of the latest change to a key of another program."""
         self._prefix = prefix
         self._waiting: list[tuple[int, int, asyncio.Future[None]]] = []
         self._numbers = itertools.count()
@@ -83,6 +85,8 @@ class EtcdMirror:
             return
         self.machine.revision = revision
         if not key.startswith(self._prefix):
+            if not key.startswith(REQUESTS_PREFIX):
+                self.foreign_change_at = timestamp
             return
         key = key[len(self._prefix) :]
         if event.type == "DELETE":

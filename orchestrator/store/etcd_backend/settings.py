@@ -18,8 +18,9 @@ class EtcdSettings:
     key_file: Path | None = None
     user: str = ""
     password_file: Path | None = None
-    compact: bool = True
-    """Whether to compact etcd. A compaction removes the old revisions of all keys, also those of other programs."""
+    compact: bool | None = None
+    """Whether to compact etcd, which removes the old revisions of all keys. If None, only while no other program uses
+    it."""
 
     def list_tls_files(self) -> list[Path]:
         return [path for path in (self.ca_file, self.cert_file, self.key_file) if path is not None]

@@ -110,6 +110,8 @@ MAX_STALLED_CHECKS = 3
 """After this many checks in a row at which the mirror has stayed behind etcd, the requests that wait for it fail."""
 MAX_DEFERRED_EVENTS = 1_024
 """The most watch events that may be held back until the writes that caused them are answered."""
+FOREIGN_CHANGE_SECONDS = 3600.0
+"""For this long after a change to one of its keys, another program counts as a user of etcd."""
 
 WaitingGet = tuple[Get, asyncio.Future[GetReply]]
 ETCD_WATCH = BackgroundWork(
@@ -161,7 +163,8 @@ class EtcdStore(Actor):
         self._report_progress = report_progress
         self._settings = settings or EtcdSettings()
         self._client = EtcdClient(endpoints, self._settings)
-        self._compactor = EtcdCompactor(self._client, is_enabled=self._settings.compact)
+        self._compactor = EtcdCompactor(
+            self._client, is_enabled=self._settings.compact, prefix=prefix, has_foreign_changes=self._has_foreign_changes)
         self._start_seconds = START_SECONDS + CALL_SECONDS * (len(endpoints) - 1)
         self._prefix = prefix
         self._retention = retention
@@ -472,6 +475,10 @@ class EtcdStore(Actor):
         except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown) as error:
             self.context.log.warning("etcd was not compacted", error=str(error))
         history.compact(revision)  # The mirror must not grow because etcd does.
+
+    def _has_foreign_changes(self) -> bool:
+        changed_at = self._mirror.foreign_change_at
+        return changed_at is not None and self._now_milliseconds() - changed_at < FOREIGN_CHANGE_SECONDS * 1000
 
     # The rest
 
