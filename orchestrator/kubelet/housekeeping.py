@@ -97,6 +97,8 @@ class Housekeeping:
 
     async def _maintain_volumes(self, pod_state: PodState) -> None:
         observed = pod_state.observed
+        if isinstance(self._volume_manager, LocalVolumeManager):
+            await self._volume_manager.resume_abandoned_pod(pod_state)
         if observed.volumes_ready and observed.terminating_since is None and not pod_state.finished:
             await self._refresh_volumes(pod_state)
         if is_terminal(pod_state.pod()) and not observed.has_running_container():

@@ -33,6 +33,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.status.pod_status import HostInfo
 from orchestrator.kubelet.status.writer import StatusWriter
+from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.dra.claims import ClaimManager
@@ -104,10 +105,13 @@ class PodManager:
             cluster_domain=config.cluster_domain,
             pod_states=parts.pod_states,
         )
+        is_paused = parts.volume_manager.is_paused if isinstance(parts.volume_manager, LocalVolumeManager) else None
         self.worker = parts.dispatcher.get_worker_class()(
             runtime,
             executor,
-            probes=ProbeManager(parts.prober, reporter, clock, boundary, spawn=spawn, request_sync=request_sync),
+            probes=ProbeManager(
+                parts.prober, reporter, clock, boundary, spawn=spawn, request_sync=request_sync, is_paused=is_paused
+            ),
             writer=self._writer,
             clock=clock,
             archive=parts.archive,

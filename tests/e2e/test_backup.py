@@ -1,24 +1,40 @@
 """Backups of real daemons, and the files of a StatefulSet through upgrade, move, restore and a second machine."""
 
 import json
+import os
 import re
 import shutil
+import signal
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 import yaml
 
 from orchestrator.daemon.datadir import inspect_data_dir
+from orchestrator.kubelet.runtime.process.shim_tree import children_of
+from tests.e2e.backup_writer import check_backup_of_running_writer, start_writer
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import create_machines
 from tests.e2e.release_trees import find_source_tree, release_tree  # noqa: F401
+from tests.e2e.space import NamespaceClient
 from tests.store import etcd
 from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 WAIT_SECONDS = 120
+PAUSE = """
+import pathlib, signal, sys
+from orchestrator.cli.backup.volumes import list_volumes, open_volumes
+from orchestrator.daemon.datadir import inspect_data_dir
+contents = inspect_data_dir(pathlib.Path(sys.argv[1]))
+with open_volumes(contents, list_volumes(contents)) as (_, members):
+    print(len(next(members)), flush=True)
+    signal.pause()
+"""
 STATEFUL_SET = """
 apiVersion: apps/v1
 kind: StatefulSet
@@ -246,3 +262,36 @@ def ask_identity(site, token):
     document["users"][0]["user"] = {"token": token}
     (site.folder / "with-token").write_text(json.dumps(document))
     return site.server.podium("auth", "whoami", kubeconfig=str(site.folder / "with-token"))
+
+
+@pytest.fixture
+def process_space(tmp_path, newest_kubectl):
+    daemon = Daemon(tmp_path / "podium", "process", newest_kubectl)
+    daemon.up()
+    yield NamespaceClient(daemon, "shop")
+    daemon.down("--grace-period", "0")
+
+
+def test_the_volumes_of_a_running_process_pod_are_backed_up_at_one_instant(process_space):
+    check_backup_of_running_writer(process_space, "process")
+
+
+@pytest.mark.parametrize("survivor", ["guard", "kubelet"])
+def test_the_pod_of_a_killed_backup_resumes(process_space, survivor):
+    daemon = process_space.daemon
+    start_writer(process_space, "process")
+    [numbers] = daemon.data_dir.glob("claims/*table*/numbers")
+    with subprocess.Popen([sys.executable, "-c", PAUSE, daemon.data_dir], stdout=subprocess.PIPE) as backup:
+        try:
+            assert backup.stdout.readline()
+            size = numbers.stat().st_size
+            if survivor == "guard":
+                daemon.down("--keep-containers")
+            else:
+                os.kill(*children_of(backup.pid), signal.SIGKILL)
+            assert numbers.stat().st_size == size
+        finally:
+            backup.kill()
+    daemon.wait("further writes", lambda: numbers.stat().st_size > size)
+    if survivor == "guard":
+        daemon.up()

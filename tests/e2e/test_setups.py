@@ -11,6 +11,7 @@ import pytest
 
 from orchestrator.kubelet.runtime.docker.localhost import FIRST_BATCH
 from tests.differential.environment.comparison import KNOWN_DIFFERENCES, collect_report, find_differences
+from tests.e2e.backup_writer import check_backup_of_running_writer
 from tests.e2e.daemon import CommandFailed, Daemon, run_command
 from tests.e2e.images import IMAGE, USERS, build_busybox_archive, is_podman, require_docker
 from tests.e2e.ordinary import OrdinaryDaemon, ordinary_user
@@ -163,3 +164,8 @@ def test_host_paths_are_created_in_a_directory_of_root(space, setup_name):
             Path(folder, "claim").mkdir()
             space.wait("the warning", lambda: space.events("HostPathIgnored"))
         space("delete", "pod", "db", "--now")
+
+
+@pytest.mark.nightly
+def test_a_backup_has_the_volumes_of_a_running_pod_at_one_instant(space):
+    check_backup_of_running_writer(space, "docker")

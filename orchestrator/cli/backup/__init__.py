@@ -4,7 +4,8 @@ In reading order:
 
 - ``create`` and ``restore`` (the two procedures), ``manifest`` (what an archive contains), ``errors``
 - ``state`` (a snapshot of the store, whether the cluster runs or not), ``settings`` (the options and their files),
-  ``volumes`` (the local volumes of a machine), ``original`` (the members that still run after a restore)
+  ``volumes`` (the local volumes of a machine), ``writers`` (pauses their pods), ``original`` (the members that still
+  run after a restore)
 - ``volume_plan`` and ``claims`` (which claim gets which volume), ``claim_pods`` (stops their pods), ``replacement``
 - ``owners`` (who owns restored files), ``attributes``, ``engine`` and ``engine_program`` (the files of other users)
 - ``packing`` and ``unpacking`` (the tar format), ``encryption`` (the age format)

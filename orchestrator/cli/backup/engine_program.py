@@ -19,7 +19,7 @@ from orchestrator.cli.backup.attributes import (
     translate_owners,
 )
 from orchestrator.cli.backup.errors import BackupError
-from orchestrator.cli.backup.packing import pack_volume
+from orchestrator.cli.backup.packing import pack_unchanged_volumes
 
 
 def main(request_file: str) -> None:
@@ -47,5 +47,4 @@ def _send_volumes(volumes: dict[str, str], pipe: str, id_maps: IdMaps) -> None:
     os.set_blocking(descriptor, True)
     with open(descriptor, "wb") as file:
         file.write(f"{json.dumps(id_maps)}\n".encode())
-        for name, directory in volumes.items():
-            file.writelines(pack_volume(name, Path(directory)))
+        file.writelines(pack_unchanged_volumes({name: Path(directory) for name, directory in volumes.items()}))

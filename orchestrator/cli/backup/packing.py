@@ -5,19 +5,21 @@ shrinks while it is read, and follows a symbolic link that a running pod puts in
 """
 
 import errno
+import hashlib
 import os
 import stat
 import tarfile
 import time
 import zlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.cli.backup.errors import BackupError, print_warning
 
 CHUNK_BYTES = 1 << 20
 COMPRESSION_LEVEL = 1
-"""The fastest level: the shorter a backup takes, the less its volumes change in the meantime."""
+"""The fastest level: pods are paused while their volumes are compressed."""
 GZIP_WINDOW = 16 + zlib.MAX_WBITS
 MAX_SPARSE_DATA_BYTES = 8**11 - (64 << 20)
 """A file with more data is written with its holes as zeros, because ``tarfile`` misreads a sparse member whose size
@@ -68,6 +70,32 @@ def pack_open_file(name: str, descriptor: int) -> Iterator[bytes]:
             size = min(CHUNK_BYTES, offset + length - start)
             yield os.pread(descriptor, size, start).ljust(size, b"\0")  # The file may have shrunk.
     yield _pad_to_block(header.size)
+
+
+def pack_unchanged_volumes(volumes: Mapping[str, Path]) -> Iterator[bytes]:
+    """The members for volumes as they are at one instant. Raises ``BackupError`` if one changes in the meantime."""
+    before = {name: _hash_statuses(directory) for name, directory in volumes.items()}
+    for name, directory in volumes.items():
+        yield from pack_volume(name, directory)
+    for name, directory in volumes.items():
+        if _hash_statuses(directory) != before[name]:
+            raise BackupError(
+                f"{name} has changed while it was read, so its copy could be unusable; repeat the backup as the user "
+                "of the daemon, and first stop any program that writes there without the claim"
+            )
+
+
+def _hash_statuses(directory: Path) -> bytes:
+    """A hash that changes with any write below ``directory``."""
+    digest = hashlib.sha256()
+    with suppress(OSError):
+        for _, _, files, parent in os.fwalk(directory.resolve()):
+            for entry in (".", *sorted(files)):
+                with suppress(OSError):  # Its directory has changed too, or ``pack_volume`` reports it.
+                    status = os.stat(entry, dir_fd=parent, follow_symlinks=False)
+                    if stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode):
+                        digest.update(b"%d %d %d," % (status.st_ino, status.st_size, status.st_ctime_ns))
+    return digest.digest()
 
 
 def pack_volume(name: str, directory: Path) -> Iterator[bytes]:

@@ -3,8 +3,8 @@
 import os
 import shutil
 import subprocess
-from collections.abc import Collection, Iterator
-from contextlib import ExitStack, contextmanager
+from collections.abc import Collection, Generator, Iterator
+from contextlib import closing, contextmanager
 from itertools import chain
 from pathlib import Path
 
@@ -18,7 +18,8 @@ from orchestrator.cli.backup.attributes import IdMaps
 from orchestrator.cli.backup.claims import VOLUME_KEYS
 from orchestrator.cli.backup.engine import VolumeEngine
 from orchestrator.cli.backup.errors import BackupError
-from orchestrator.cli.backup.packing import pack_volume
+from orchestrator.cli.backup.packing import pack_unchanged_volumes
+from orchestrator.cli.backup.writers import group_volumes, pause_writers
 from orchestrator.cluster.owner_labels import PODMAN_MARKER
 from orchestrator.daemon.datadir import DataDirContents
 from orchestrator.daemon.runtime_choice import read_last_runtime
@@ -49,28 +50,39 @@ def _is_volume(path: Path) -> bool:
 def open_volumes(
     contents: DataDirContents, volumes: dict[str, Path]
 ) -> Iterator[tuple[IdMaps | None, Iterator[bytes]]]:
-    """Yield the maps for the manifest, and the members for ``volumes``.
+    """Yield the maps for the manifest, and the members for ``volumes``, whose pods are paused while they are read.
 
     An ordinary user reads the volumes through the cluster's engine. If that does not work, readable files are enough.
     """
     volumes = {f"{CLAIMS_DIRECTORY}/{name}": path for name, path in volumes.items()}
     folders = [folder for folder in contents.daemon_dirs if read_last_runtime(folder) == "docker"]
     remedy = "run the backup as root"
-    with ExitStack() as stack:
-        members = None
-        if volumes and folders and os.geteuid() != 0:
-            engine = VolumeEngine(is_podman=(folders[0] / PODMAN_MARKER).exists())
-            try:
-                members = stack.enter_context(engine.read_volumes(volumes, contents.path))
-            except (BackupError, OSError) as error:
-                remedy = f"make the engine work, which reads the files of other users ({error}), or {remedy}"
-        yield members or (None, _pack_readable_volumes(volumes, remedy))
+    id_maps, engine = None, None
+    if volumes and folders and os.geteuid() != 0:
+        engine = VolumeEngine(is_podman=(folders[0] / PODMAN_MARKER).exists())
+        try:
+            with engine.read_volumes({}, contents.path) as (id_maps, _):
+                pass
+        except (BackupError, OSError) as error:
+            id_maps, engine = None, None
+            remedy = f"make the engine work, which reads the files of other users ({error}), or {remedy}"
+
+    def pack_groups() -> Generator[bytes]:
+        for group in group_volumes(contents.daemon_dirs, volumes):
+            with pause_writers(group):
+                if engine is None:
+                    yield from _pack_readable_volumes(group.volumes, remedy)
+                else:
+                    with engine.read_volumes(group.volumes, contents.path) as (_, members):
+                        yield from members
+
+    with closing(pack_groups()) as members:
+        yield id_maps, members
 
 
 def _pack_readable_volumes(volumes: dict[str, Path], remedy: str) -> Iterator[bytes]:
     try:
-        for name, directory in volumes.items():
-            yield from pack_volume(name, directory)
+        yield from pack_unchanged_volumes(volumes)
     except BackupError as error:
         if isinstance(error.__cause__, PermissionError):
             raise BackupError(f"{error}; {remedy}") from error

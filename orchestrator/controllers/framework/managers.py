@@ -36,9 +36,10 @@ def list_abandoned_managers(appliers: Collection[str], manager: str, reconciled:
     """Those of ``appliers`` that stand for a deleted object of the controller ``manager``."""
     prefix, abandoned = build_sharing_prefix(manager), set()
     for name in appliers:
-        if name.startswith(prefix) and (key := name.removeprefix(prefix)) not in reconciled:
-            if reconciled.scope.contains(key.rpartition("/")[0], None):  # Otherwise it may only be out of sight.
-                abandoned.add(name)
+        key = name.removeprefix(prefix)
+        # Outside the scope of the cache, an object may exist unseen.
+        if key != name and key not in reconciled and reconciled.scope.contains(key.rpartition("/")[0], None):
+            abandoned.add(name)
     if abandoned:  # A long key ends in a hash.
         abandoned.difference_update(build_sharing_manager(manager, key) for key in reconciled.keys())  # noqa: SIM118
     return abandoned

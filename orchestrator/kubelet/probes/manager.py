@@ -1,5 +1,6 @@
 """Runs the due probes of a pod and records their results."""
 
+from collections.abc import Callable
 from functools import partial
 
 from actors import Clock
@@ -19,9 +20,9 @@ from orchestrator.kubelet.runtime.runtime import RuntimeContainer as Seen
 
 
 class ProbeManager:
-    """Runs the probes of all pods of one kubelet."""
+    """Runs the probes of all pods of one kubelet, except while a backup has paused them."""
 
-    __slots__ = ("_boundary", "_clock", "_in_flight", "_prober", "_reporter", "_request_sync", "_spawn")
+    __slots__ = ("_boundary", "_clock", "_in_flight", "_is_paused", "_prober", "_reporter", "_request_sync", "_spawn")
 
     def __init__(
         self,
@@ -32,7 +33,9 @@ class ProbeManager:
         *,
         spawn: SpawnTask,
         request_sync: RequestSync,
+        is_paused: Callable[[str], bool] | None = None,
     ) -> None:
+        self._is_paused = is_paused
         self._boundary = boundary
         self._prober = prober
         self._reporter = reporter
@@ -146,7 +149,11 @@ class ProbeManager:
         current = pod_state.observed.containers.get(container.name)
         if current is None or current.id != probed.id or current.state is not RunState.RUNNING:
             return  # The container has ended before a retry.
+        if self._is_paused and self._is_paused(pod_state.uid):
+            return
         result = await self._run_probe(pod_state, container, probed, due)
+        if not result.success and self._is_paused and self._is_paused(pod_state.uid):
+            return
         is_current = pod_state.observed.container_state(container.name).attempt == probed.attempt
         if is_current and self._record_result(pod_state, container, due, result):
             self._request_sync(pod_state.uid)

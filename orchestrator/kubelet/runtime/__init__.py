@@ -11,4 +11,5 @@ In reading order: ``runtime`` (the interface), ``errors``, and the implementatio
 
 Shared by the implementations: ``deadlines``, ``exec``, ``image_name``, ``image_user``, ``oom_group``, ``oom_log``,
 ``pod_cgroup``, ``image_disk``, ``leftovers``, ``pulling``, ``relist``, ``termination_message``.
+``pausing`` serves backups.
 """

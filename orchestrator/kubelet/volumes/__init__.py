@@ -11,5 +11,5 @@ In reading order:
   (PersistentVolumes), ``mount_options``, ``local`` (the directories of the built-in provisioner's volumes)
 - ``desired_state`` (the volumes that containers use), ``expansion`` (larger claims)
 - ``mounts`` (CSI, NFS and disks), ``nfs``, ``mount_timeout``, ``mapped_paths`` (the setting ``hostPaths``),
-  ``node_files`` (the paths of a node of ``podium kind``), ``holds`` (volumes that are being restored)
+  ``node_files`` (the paths of a node of ``podium kind``), ``holds`` and ``pauses`` (restores and backups)
 """

@@ -18,16 +18,18 @@ from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.access import VolumeAccess
-from orchestrator.kubelet.volumes.holds import is_held
+from orchestrator.kubelet.volumes.holds import BACKUP, is_held
 from orchestrator.kubelet.volumes.host_path import CREATED_TYPES, HostPathProvider
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
 from orchestrator.kubelet.volumes.mount_options import asks_for_read_only, check_protections
 from orchestrator.kubelet.volumes.node_files import NodeFiles
 from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group, has_fs_group, keep_root_mismatched
+from orchestrator.kubelet.volumes.pauses import record_written_volume
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
 BEING_RESTORED = "`podium backup restore` is replacing the files of the claim"
+BEING_READ = "`podium backup create` is reading the files of the claim"
 
 log = Log(name="orchestrator.kubelet")
 
@@ -76,7 +78,7 @@ class ClaimedVolumes:
         self.mount_options: dict[str, dict[str, tuple[str, ...]]] = {}
         """For each pod, the ``mountOptions`` of its directories by the names of its volumes."""
 
-    async def prepare(self, pod: Pod, volume: Object, volume_access: VolumeAccess) -> None:
+    async def prepare(self, pod: Pod, volume: Object, volume_access: VolumeAccess, pod_folder: Path) -> None:
         location = await self._locate_volume(pod, volume)
         if location.block:
             if not await asyncio.to_thread(location.path.is_block_device):
@@ -93,6 +95,8 @@ class ClaimedVolumes:
             return
         group = volume_access.group if location.managed and not asks_for_read_only(location.options) else None
         await asyncio.to_thread(_ensure_path_exists, location)
+        if location.provisioned and _may_write(pod, volume):
+            await asyncio.to_thread(record_written_volume, pod_folder, location.path, pod.title)
         if group is not None and not users:
             read_only = bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
             on_mismatch = volume_access.on_mismatch or (location.provisioned and not volume_access.always)
@@ -120,6 +124,8 @@ class ClaimedVolumes:
         await asyncio.to_thread(_ensure_path_exists, location)
         if location.provisioned and await asyncio.to_thread(is_held, location.path):
             raise RuntimeFailure("FailedMount", BEING_RESTORED)
+        if location.provisioned and await asyncio.to_thread(is_held, location.path, BACKUP):
+            raise RuntimeFailure("FailedMount", BEING_READ)
         return location.path
 
     async def is_managed(self, pod: Pod, volume: Object) -> bool:
@@ -209,3 +215,9 @@ def _ensure_path_exists(location: VolumeLocation) -> None:
             raise RuntimeFailure("FailedMount", f'path "{location.path}" does not exist')
     except OSError as error:
         raise RuntimeFailure("FailedMount", str(error)) from error
+
+
+def _may_write(pod: Pod, volume: Object) -> bool:
+    mounts = (mount for container in pod.all_containers() for mount in container.volume_mounts or ())
+    is_read_only = (volume.get("persistentVolumeClaim") or {}).get("readOnly")
+    return not is_read_only and any(mount.name == volume["name"] and not mount.read_only for mount in mounts)

@@ -9,6 +9,7 @@ from orchestrator.api.features.declared import MEMORY_VOLUME_RESIZE
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.usage import VolumeUsage
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.container_config.builder import ConfigBuilder
 from orchestrator.kubelet.images.credentials import logins_for_image, read_pull_secret
 from orchestrator.kubelet.images.node_credentials import docker_config_path, node_logins
@@ -22,11 +23,16 @@ from orchestrator.kubelet.runtime.runtime import (
     Sandbox,
     SandboxConfig,
 )
+from orchestrator.kubelet.volumes import pauses
 from orchestrator.kubelet.volumes.desired_state import select_desired_volumes
 from orchestrator.kubelet.volumes.limits import check_size_limits, measure_disk_usage
 from orchestrator.kubelet.volumes.removal import VOLUME_REMOVAL
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
+
+RESUMPTION = BackgroundWork(
+    "pod-resumption", "a pod that a backup has paused is not resumed", "check the container engine", expiry_seconds=60
+)
 
 
 class HostVolumeManager:
@@ -156,6 +162,18 @@ class HostVolumeManager:
             else:
                 VOLUME_REMOVAL.report_success(subject=pod_state.title)
                 self._ended_pods.add(pod_state.uid)
+
+    def is_paused(self, pod_uid: str) -> bool:
+        return pauses.is_paused(self._volumes.pod_folder(pod_uid))
+
+    async def resume_abandoned_pod(self, pod_state: PodState) -> None:
+        try:
+            if self.is_paused(pod_state.uid):
+                await asyncio.to_thread(pauses.resume_abandoned_pod, self._volumes.pod_folder(pod_state.uid))
+        except (OSError, RuntimeFailure) as failure:
+            RESUMPTION.report_failure(failure, subject=pod_state.title)
+        else:
+            RESUMPTION.report_success(subject=pod_state.title)
 
     def list_failed_removals(self) -> list[str]:
         return sorted(self._volumes.failed_removals)

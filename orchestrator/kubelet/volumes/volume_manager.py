@@ -74,6 +74,12 @@ class LocalVolumeManager(Protocol):
     async def manage_volume_directory(self, request: ManageVolumeDirectory) -> VolumeDirectory:
         """Inspect, create or remove the directory of a local volume. Raises ``Refused``."""
 
+    def is_paused(self, pod_uid: str) -> bool:
+        """Whether a backup has paused the pod's containers."""
+
+    async def resume_abandoned_pod(self, pod_state: PodState) -> None:
+        """Resume the pod if the backup that paused it was killed."""
+
     def list_failed_removals(self) -> list[str]:
         """The UIDs of the pods whose volumes ``remove_volumes`` could not remove."""
         ...

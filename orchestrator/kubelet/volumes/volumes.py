@@ -191,7 +191,7 @@ class PodVolumes:
         elif self.mounts is not None and (plugin := await self.mounts.prepare(pod, volume, volume_access)):
             return plugin
         elif "persistentVolumeClaim" in volume or "ephemeral" in volume:
-            await self._claimed.prepare(pod, volume, volume_access)
+            await self._claimed.prepare(pod, volume, volume_access, self.pod_folder(pod.uid))
             if self.mounts is not None:
                 await self.mounts.confirm_capacity(pod, volume)
             return LOCAL_PLUGIN

@@ -164,7 +164,11 @@ class EtcdStore(Actor):
         self._settings = settings or EtcdSettings()
         self._client = EtcdClient(endpoints, self._settings)
         self._compactor = EtcdCompactor(
-            self._client, is_enabled=self._settings.compact, prefix=prefix, has_foreign_changes=self._has_foreign_changes)
+            self._client,
+            is_enabled=self._settings.compact,
+            prefix=prefix,
+            has_foreign_changes=self._has_foreign_changes,
+        )
         self._start_seconds = START_SECONDS + CALL_SECONDS * (len(endpoints) - 1)
         self._prefix = prefix
         self._retention = retention

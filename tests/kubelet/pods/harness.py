@@ -87,6 +87,7 @@ class RecordingVolumes(MinimalVolumeManager):
     """Has the extra methods of a real node's volume manager. A volume in memory holds 5 MiB."""
 
     claim_usages = local_bytes = manage_volume_directory = remove_secrets = NotImplemented
+    is_paused = resume_abandoned_pod = NotImplemented
 
     def __init__(self):
         self.devices, self.calls = None, []
