@@ -29,19 +29,41 @@ ALL_BITS = 0xFFFFFFFF
 ARCHITECTURES = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
 _NUMBERS = {
     "bind": (49, 200),
+    "chmod": (90, None),
+    "chown": (92, None),
     "connect": (42, 203),
+    "fchmod": (91, 52),
+    "fchmodat": (268, 53),
+    "fchmodat2": (452, 452),
+    "fchown": (93, 55),
+    "fchownat": (260, 54),
+    "file_setattr": (469, 469),
+    "fremovexattr": (199, 16),
+    "fsetxattr": (190, 7),
+    "futimesat": (261, None),
     "io_uring_setup": (425, 425),
+    "ioctl": (16, 29),
+    "lchown": (94, None),
     "link": (86, None),
     "linkat": (265, 37),
     "listen": (50, 201),
+    "lremovexattr": (198, 15),
+    "lsetxattr": (189, 6),
     "open": (2, None),
     "openat": (257, 56),
     "prctl": (157, 167),
+    "removexattr": (197, 14),
+    "removexattrat": (466, 466),
     "seccomp": (317, 277),
     "setsockopt": (54, 208),
+    "setxattr": (188, 5),
+    "setxattrat": (463, 463),
     "socket": (41, 198),
     "unlink": (87, None),
     "unlinkat": (263, 35),
+    "utime": (132, None),
+    "utimensat": (280, 88),
+    "utimes": (235, None),
 }
 CALL_NUMBERS = {
     name: number
@@ -50,6 +72,17 @@ CALL_NUMBERS = {
     if number is not None and machine == os.uname().machine
 }
 """Empty on other architectures."""
+ATTRIBUTE_CALLS = {
+    **dict.fromkeys(("chmod", "chown", "utime", "utimes", "setxattr", "removexattr"), "path"),
+    **dict.fromkeys(("lchown", "lsetxattr", "lremovexattr"), "link"),
+    **dict.fromkeys(("fchmod", "fchown", "fsetxattr", "fremovexattr", "ioctl"), "descriptor"),
+    **dict.fromkeys(("fchmodat", "fchmodat2", "fchownat", "futimesat", "utimensat"), "at"),
+}
+"""The calls that change a file without writing it, and how each names the file."""
+ATTRIBUTE_REQUESTS = {0x40086602: 4, 0x401C5820: 28}
+"""The sizes of the arguments of ``FS_IOC_SETFLAGS`` and ``FS_IOC_FSSETXATTR``."""
+UNCHECKED_CALLS = ("setxattrat", "removexattrat", "file_setattr")
+"""Newer means for the same changes. Programs do without them on older kernels."""
 
 
 def list_port_rules() -> list[Rule]:
@@ -67,6 +100,20 @@ def list_ipc_rules(*, checks_sockets: bool) -> list[Rule]:
         rules.append((name, [(flags, IF_ANY_BIT, os.O_DIRECTORY | os.O_PATH)], ALLOW))
         rules.append((name, [(flags, IF_ANY_BIT, os.O_NOFOLLOW | os.O_EXCL)], NOTIFY))
     return rules
+
+
+def list_attribute_rules(action: int = NOTIFY) -> list[Rule]:
+    return [
+        *((name, (), action) for name in ATTRIBUTE_CALLS if name != "ioctl"),
+        *(("ioctl", [(1, IF_EQUAL, request)], action) for request in ATTRIBUTE_REQUESTS),
+        *((name, (), SKIP | errno.ENOSYS) for name in UNCHECKED_CALLS),
+    ]
+
+
+def deny_unchecked_changes(*, is_intercepted: bool) -> None:
+    """Refuse the changes of attributes that would not reach the shim, and with them 32-bit programs."""
+    rules = [] if is_intercepted else list_attribute_rules(DENY)
+    _install([*rules, ("io_uring_setup", (), DENY)], 0, foreign_action=DENY)
 
 
 def intercept_calls(rules: Sequence[Rule]) -> int:

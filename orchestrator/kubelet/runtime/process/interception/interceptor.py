@@ -7,6 +7,7 @@ import sys
 import time
 
 from orchestrator.kubelet.runtime.process.interception import filters, local_ipc
+from orchestrator.kubelet.runtime.process.interception.attributes import AttributeGuard
 from orchestrator.kubelet.runtime.process.interception.calls import Call
 from orchestrator.kubelet.runtime.process.interception.exposure import ExposureWatch
 from orchestrator.kubelet.runtime.process.interception.ports import PodPorts
@@ -46,6 +47,10 @@ class Interceptor:
                 else ()
             ),
         ]
+        self._guard: AttributeGuard | None = None
+        if self._landlock.get("checks_attributes"):
+            self._guard = AttributeGuard(self._landlock["rules"], is_root=self._landlock["root"])
+            self._rules += filters.list_attribute_rules()
         self.watch: ExposureWatch | None = None
 
     def install(self, channel: socket.socket) -> None:
@@ -58,6 +63,8 @@ class Interceptor:
                 pass  # The shim receives no descriptor, and watches the container instead.
         if self._landlock.get("deny_sockets"):
             filters.deny_unix_sockets(except_streams=listener is not None and self._landlock["local_ipc"])
+        if self._landlock.get("untrusted"):
+            filters.deny_unchecked_changes(is_intercepted=listener is not None and self._guard is not None)
         rights = () if listener is None else (listener.to_bytes(4, sys.byteorder),)
         channel.sendmsg(
             [b"\0"], [(socket.SOL_SOCKET, socket.SCM_RIGHTS, descriptor) for descriptor in rights], socket.MSG_NOSIGNAL
@@ -90,6 +97,8 @@ class Interceptor:
         return True
 
     def _decide(self, call: Call) -> int | None:
+        if self._guard is not None and call.name in filters.ATTRIBUTE_CALLS:
+            return self._guard.decide(call)
         try:
             if call.name in local_ipc.PATH_POSITIONS:
                 return local_ipc.access_shared_memory(call)

@@ -122,6 +122,9 @@ class IsolationPolicy(msgspec.Struct, frozen=True):
             "deny_sockets": view.strict and self.kernel.landlock_abi < landlock.RESOLVE_UNIX_ABI,
             # A hostile program could change the address of a socket after the shim has checked it.
             "local_ipc": view.strict and pod.trusted and self.kernel.inspects_children,
+            "checks_attributes": self.kernel.inspects_children,
+            "root": self.kernel.root,
+            "untrusted": view.strict and not pod.trusted,
         }
         if view.strict:  # A shell would find programs in hidden directories, and then fail to run them.
             allowed = [Path(path) for path, _ in rules]
