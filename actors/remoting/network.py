@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Protocol
 from urllib.parse import urlsplit
 
+from actors.remoting.late_connections import abort_late_connections
 from actors.remoting.tls_acceptor import TlsAcceptor
 
 ProtocolFactory = Callable[[], asyncio.Protocol]
@@ -51,7 +52,7 @@ def parse_address(address: str) -> tuple[str, int] | str:
 
 class SocketListener:
     def __init__(self, server: asyncio.Server, address: str, acceptor: TlsAcceptor | None = None) -> None:
-        self._server = server
+        self._server = abort_late_connections(server)
         self._acceptor = acceptor
         self.address = address
 

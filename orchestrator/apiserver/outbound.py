@@ -23,7 +23,11 @@ REDIRECT_CODES = (301, 302, 303, 307, 308)
 
 
 class CallError(Exception):
-    """The service did not respond as expected; the message says why."""
+    """The service did not respond as expected; the message says why. ``status`` is 0 if it did not respond."""
+
+    def __init__(self, message: str, status: int = 0) -> None:
+        super().__init__(message)
+        self.status = status
 
 
 class TransientCallError(CallError):
@@ -74,7 +78,7 @@ class OutboundClient:
             status = response.status
             is_transient = status == 429 or (status >= 500 and status != 503) or "Retry-After" in response.headers
             kind = TransientCallError if is_transient else CallError
-            raise kind(f"{method} {url}: the server answered {status} with {len(content)} bytes")
+            raise kind(f"{method} {url}: the server answered {status} with {len(content)} bytes", status)
         return bytes(content)
 
     async def _send(

@@ -33,6 +33,8 @@ USES = {
     "orchestrator/http/http2/frames.py": "_frame_dispatch_table _headers_buffer",
     # grpclib's. No fallback: device plugins cannot register, and tests/kubelet/devices/test_plugins.py fails.
     "orchestrator/kubelet/devices/grpc_server.py": "_protocol_factory",
+    # asyncio's. No fallback: a closing server leaks, and tests/actors/remoting/test_late_connections.py fails.
+    "actors/remoting/late_connections.py": "_attach _server",
     # The loop runs a fixed number of iterations before each jump of time: see below.
     "orchestrator/embedding/virtual_time/clock.py": "_ready",
     "orchestrator/embedding/virtual_time/ready_callbacks.py": "_ready _run _run_once",

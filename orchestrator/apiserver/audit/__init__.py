@@ -8,6 +8,7 @@
 | ``audit`` | follows requests from their arrival to their response |
 | ``log`` | writes the file in a thread, and rotates it |
 | ``webhook`` | sends the events to a service, in batches |
+| ``losses`` | counts and reports lost events |
 
 A server without a policy has none of these objects.
 """

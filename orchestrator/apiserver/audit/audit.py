@@ -1,9 +1,7 @@
 """Follows the requests of a server from their arrival to their response, and writes their events."""
 
 import asyncio
-import contextvars
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from http import HTTPStatus
 from urllib.parse import urlencode
 
@@ -11,6 +9,7 @@ from actors import Context
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apiserver.audit.event import AuditOutcome, AuditRecord, make_event_encoder
 from orchestrator.apiserver.audit.log import AuditLog, EventEncoder
+from orchestrator.apiserver.audit.losses import AUDIT_LOSS, LostEvents, build_reporter
 from orchestrator.apiserver.audit.policy import AuditLevel
 from orchestrator.apiserver.audit.settings import AuditSettings
 from orchestrator.apiserver.audit.stages import COMPLETE, RECEIVED, STARTED
@@ -49,18 +48,24 @@ class RequestAuditor:
         self._clock = context.clock
         self._kinds = kinds
         self._new_id = new_id
-        self._log = AuditLog(settings.log, context.clock.time, _build_log_reporter()) if settings.log else None
-        self._webhook = AuditWebhook(settings.webhook, outbound, context) if settings.webhook else None
+        self._lost = lost = LostEvents(build_reporter(AUDIT_LOSS))
+        self._log = (
+            AuditLog(settings.log, context.clock.time, build_reporter(LOG_WRITING), lost) if settings.log else None
+        )
+        self._webhook = AuditWebhook(settings.webhook, outbound, context, lost) if settings.webhook else None
         self._sinks: tuple[Callable[[EventEncoder], None], ...] = tuple(
             sink.put for sink in (self._log, self._webhook) if sink
         )
 
     async def close(self) -> None:
         """Flush the buffered events to the log and the webhook."""
-        if self._log is not None:
-            await asyncio.to_thread(self._log.close)
-        if self._webhook is not None:
-            await self._webhook.close()
+        try:
+            if self._log is not None:
+                await asyncio.to_thread(self._log.close)
+        finally:
+            if self._webhook is not None:
+                await self._webhook.close()
+            self._lost.flush()
 
     # Requests to the server
 
@@ -147,20 +152,3 @@ def _build_request_uri(request: Request) -> str:
     }
     text = urlencode({key: value for key, value in query.items() if value})
     return f"{request.target.path}{'?' if text else ''}{text}"
-
-
-def _build_log_reporter() -> Callable[[str], None]:
-    """A function with which any thread reports the outcome of a write in the name of the calling actor."""
-    loop, variables = asyncio.get_running_loop(), contextvars.copy_context()
-
-    def report_on_loop(reason: str) -> None:
-        if reason:
-            LOG_WRITING.report_failure(reason)
-        else:
-            LOG_WRITING.report_success()
-
-    def report(reason: str) -> None:
-        with suppress(RuntimeError):  # The loop is closed.
-            loop.call_soon_threadsafe(report_on_loop, reason, context=variables)
-
-    return report

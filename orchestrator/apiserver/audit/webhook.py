@@ -6,14 +6,17 @@ from collections.abc import AsyncIterator, Sequence
 
 from actors import Context
 from actors.patterns.tasks import RequestTasks
-from orchestrator.apiserver.audit.log import EventEncoder, RateLimitedErrorLog
+from orchestrator.apiserver.audit.log import EventEncoder
+from orchestrator.apiserver.audit.losses import LostEvents
 from orchestrator.apiserver.audit.settings import WebhookSettings
 from orchestrator.apiserver.outbound import CallError, OutboundClient
 from orchestrator.health import BackgroundWork
 
 TRIES = 5
-"""The most attempts to send a batch before its events are dropped."""
+"""How often the webhook may refuse the content of a batch before its events are dropped."""
+REFUSALS = (400, 413, 422)
 BACKOFF_FACTOR = 1.5
+MAX_BACKOFF_SECONDS = 60.0
 TIMEOUT_SECONDS = 30.0
 LAST_SECONDS = 2.0
 """How long a stopping server tries to send the buffered events."""
@@ -28,7 +31,7 @@ DELIVERY = BackgroundWork(
 class AuditWebhook:
     """Sends audit events to the webhook, one batch at a time, so that they arrive in order."""
 
-    def __init__(self, settings: WebhookSettings, outbound: OutboundClient, context: Context) -> None:
+    def __init__(self, settings: WebhookSettings, outbound: OutboundClient, context: Context, lost: LostEvents) -> None:
         self._settings = settings
         self._outbound = outbound
         self._clock = context.clock
@@ -39,15 +42,14 @@ class AuditWebhook:
         """The running call of the webhook. It outlasts the actor's tasks, so that ``close`` sends no event twice."""
         self._due = asyncio.Event()
         """Set when a batch is full or its first event has waited long enough."""
-        self._error_log = RateLimitedErrorLog()
+        self._lost = lost
         context.task(self._send_batches_forever(), "audit webhook")
 
     def put(self, line: EventEncoder) -> None:
         """Have an event sent. Never waits."""
         waiting, settings = self._waiting, self._settings
         if len(waiting) >= settings.buffer_size:
-            self._error_log.add("audit events are dropped, because the webhook is too slow")
-            DELIVERY.report_failure("it is full, so events are dropped", subject="the buffer")
+            self._lost.add("the webhook's buffer is full")
             return
         waiting.append(line)
         if len(waiting) >= settings.max_size:
@@ -57,16 +59,21 @@ class AuditWebhook:
 
     async def close(self) -> None:
         """Send the buffered events, once the task has ended. Each event gets one more try."""
+        reason = "the webhook is too slow"
         try:
             async with asyncio.timeout(LAST_SECONDS):
                 if self._calls:
                     await asyncio.wait(self._calls)
                 self._batch += self._waiting
+                self._waiting.clear()
                 async for body, events in self._iter_request_bodies():
                     await self._post_events(body, events, LAST_SECONDS)
         except (CallError, TimeoutError) as error:
-            self._error_log.add(f"audit events are lost: {error or 'the webhook is too slow'}", len(self._batch))
+            reason = str(error) or reason
         finally:
+            if events := len(self._batch) + len(self._waiting):
+                self._lost.add(f"the server stops, and {reason}", events)
+                self._lost.flush()
             self._calls.cancel()
 
     async def _send_batches_forever(self) -> None:
@@ -81,12 +88,11 @@ class AuditWebhook:
                 if 0 < len(waiting) < size:
                     self._clock.call_later(self._settings.max_wait_seconds, self._due.set)
                     break
-            DELIVERY.report_success(subject="the buffer")
 
     async def _send_with_backoff(self, body: bytes, events: int) -> None:
-        """Send one request body, with backoff. After ``TRIES`` failures its events are dropped; no error is raised."""
-        pause = self._settings.first_backoff_seconds
-        for attempt in range(1, TRIES + 1):
+        """Send one request body, with backoff, until it arrives or has been refused ``TRIES`` times."""
+        pause, refusals = self._settings.first_backoff_seconds, 0
+        while True:
             call = self._calls.start(self._post_events(body, events, TIMEOUT_SECONDS), "audit webhook call")
             try:
                 await asyncio.shield(call)
@@ -94,12 +100,13 @@ class AuditWebhook:
                 return
             except CallError as error:
                 DELIVERY.report_failure(error)
-                if attempt == TRIES:
+                refusals += error.status in REFUSALS
+                if refusals == TRIES:
                     del self._batch[:events]
-                    self._error_log.add(f"audit events are lost: {error}", events)
+                    self._lost.add(str(error), events)
                     return
             await self._clock.sleep(pause)
-            pause *= BACKOFF_FACTOR
+            pause = max(pause, min(pause * BACKOFF_FACTOR, MAX_BACKOFF_SECONDS))
 
     async def _post_events(self, body: bytes, events: int, seconds: float) -> None:
         """Send one request body and remove its events from the batch. Raises ``CallError``."""

@@ -59,9 +59,14 @@ class RequestAuditState:
     def report_stage(self, api: Ref[ServerRequest], stage: str, code: int = 0, status: Object | None = None) -> None:
         path = "" if self.target is not None else self.path
         decision = self.decision or (None if self.identity is None else _infer_decision(code))
-        api.tell_nowait(
-            ReportAuditStage(self.origin, self.identity, self.verb, self.target, path, stage, code, status, decision)
+        report = ReportAuditStage(
+            self.origin, self.identity, self.verb, self.target, path, stage, code, status, decision
         )
+        # Urgent messages have places of their own, which requests cannot fill.
+        if not (api.tell_nowait(report) or api.tell_nowait(report, urgent=True)):
+            from orchestrator.apiserver.audit.losses import AUDIT_LOSS
+
+            AUDIT_LOSS.report_failure("the API server takes no messages")
 
     def report_received(self, api: Ref[ServerRequest]) -> None:
         """Record that the request arrived. The API server's actor does not handle it, so it cannot record it itself."""

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from actors import ActorError
 from actors.log import Log
 from actors.patterns.tasks import RequestTasks
+from actors.remoting.late_connections import abort_late_connections
 from actors.testing.loop import DeterministicLoop
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
@@ -42,7 +43,7 @@ class PortForward:
             task = tasks.start(self._serve_connection(reader, writer), "forwarded connection")
             task.add_done_callback(lambda _: writer.close())
 
-        server = await asyncio.start_server(accept_connection, sock=listen_on_loopback())
+        server = abort_late_connections(await asyncio.start_server(accept_connection, sock=listen_on_loopback()))
         tasks.start(asyncio.Event().wait(), "forwarded port").add_done_callback(lambda _: server.close())
         return HOST, server.sockets[0].getsockname()[1]
 

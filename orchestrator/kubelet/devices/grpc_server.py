@@ -6,6 +6,8 @@ from typing import cast
 
 from grpclib.server import Server
 
+from actors.remoting.late_connections import abort_late_connections
+
 
 class DisconnectingServer(Server):
     """Closes the connections of its clients when it closes.
@@ -22,11 +24,6 @@ class DisconnectingServer(Server):
         return server
 
     def close(self) -> None:
-        """asyncio sets up an accepted connection in the next turn, and leaks it if the server is closed by then."""
-        for listener in cast("asyncio.Server", self._server).sockets:
-            self._loop.remove_reader(listener.fileno())
-        self._loop.call_soon(self._close_with_clients)
-
-    def _close_with_clients(self) -> None:
+        server = abort_late_connections(cast("asyncio.Server", self._server))
         super().close()
-        cast("asyncio.Server", self._server).close_clients()
+        server.close_clients()

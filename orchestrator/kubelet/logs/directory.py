@@ -8,7 +8,7 @@ import os
 import re
 import shutil
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path, PurePath
 
 from orchestrator.kubelet.runtime.process.isolation.beneath import DIRECTORY, create_link_beneath, open_beneath
@@ -44,16 +44,31 @@ class LogDirectory:
         with self._enter_folder(folder):
             pass
 
-    def link_log(self, log: PurePath, source: Path) -> None:
-        """Make ``log`` a hard link to the runtime's file, and follow the rotation of that file."""
-        with self._enter_folder(log.parent) as folder:
-            if not source.exists():  # The runtime is rotating or removing it.
-                return
-            if os.path.lexists(file := folder / log.name):
-                if os.path.samestat(file.lstat(), source.stat()):
-                    return
-                rotate_log(str(file), self._rotation.max_files)
-            os.link(source, file)
+    def link_log(self, log: PurePath, source: Path) -> bool:
+        """Make ``log`` a hard link to the runtime's file, and follow the rotation of that file.
+
+        Returns whether the runtime may have deleted a file before it was linked.
+        """
+        with self._enter_folder(log.parent) as folder, ExitStack() as stack:
+            file = folder / log.name
+            linked = file.lstat() if os.path.lexists(file) else None
+            missing: dict[int, int] = {}  # Descriptors by inode, newest first. Names change with each rotation.
+            for path in _iter_log_files(source):
+                try:
+                    descriptor = os.open(path, os.O_RDONLY)
+                except FileNotFoundError:  # The runtime is rotating or removing it.
+                    return False
+                stack.callback(os.close, descriptor)
+                status = os.fstat(descriptor)
+                if is_continued := linked is not None and os.path.samestat(linked, status):
+                    break
+                if missing.setdefault(status.st_ino, descriptor) != descriptor:  # It has rotated meanwhile.
+                    return False
+            for descriptor in reversed(missing.values()):
+                if os.path.lexists(file):
+                    rotate_log(str(file), self._rotation.max_files)
+                os.link(f"/proc/self/fd/{descriptor}", file, follow_symlinks=True)
+            return linked is not None and not is_continued
 
     def read_last_lines(self, log: PurePath) -> list[bytes]:
         """The last lines of a copy. A line that a crash or a full disk has cut off is removed from the file."""
@@ -103,6 +118,11 @@ class LogDirectory:
             yield Path(f"/proc/self/fd/{descriptor}")
         finally:
             os.close(descriptor)
+
+
+def _iter_log_files(log: Path) -> Iterator[str]:
+    yield str(log)
+    yield from list_rotated_logs(str(log))
 
 
 def _open_in_place(path: str, flags: int) -> int:

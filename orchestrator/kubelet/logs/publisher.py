@@ -33,7 +33,7 @@ PUBLICATION = BackgroundWork(
 LOST_LINES = BackgroundWork(
     "node-log-gaps",
     "a log in a node's /var/log lacks lines",
-    "let the container log less, or stop the daemon for a shorter time",
+    "raise containerLogMaxSize or containerLogMaxFiles, or let the container log less",
     min_failures=1,
     min_seconds=0,
     expiry_seconds=600,
@@ -157,7 +157,8 @@ class LogPublisher:
 
     async def _publish_log(self, container: RuntimeContainer, log: PurePath) -> None:
         if isinstance(self._runtime, LogFileRuntime):
-            await asyncio.to_thread(self.directory.link_log, log, self._runtime.locate_log(container))
+            if await asyncio.to_thread(self.directory.link_log, log, self._runtime.locate_log(container)):
+                LOST_LINES.report_failure("their file was rotated away before it was linked", subject=str(log))
             return
         copied = await asyncio.to_thread(self.directory.read_last_lines, log)
         fetch_tail = partial(self._runtime.fetch_log_lines, container.id)

@@ -11,6 +11,7 @@ from contextlib import closing, suppress
 from actors import Actor
 from actors.delays import iterate_delays
 from actors.patterns.tasks import RequestTasks
+from actors.remoting.late_connections import abort_late_connections
 from orchestrator.network.proxy.userspace.tcp import (
     CONNECT_SECONDS,
     MAX_CONNECTIONS,
@@ -63,7 +64,7 @@ class MachineRelay(Actor):
             with suppress(OSError):  # The keeper of the network container reports why it does not answer.
                 await self._client.send_request(LOAD, commands.encode())
                 bound = await self._client.sockets.bind(self._address, RELAY_PORT, socket.SOCK_STREAM)
-                return await asyncio.start_server(self._accept_connection, sock=bound)
+                return abort_late_connections(await asyncio.start_server(self._accept_connection, sock=bound))
             await asyncio.sleep(next(delays))
 
     def _accept_connection(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

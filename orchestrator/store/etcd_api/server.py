@@ -14,6 +14,7 @@ import msgspec
 import orjson
 
 from actors import Actor, Ask, Exit, Ref
+from actors.remoting.late_connections import abort_late_connections
 from orchestrator.health import BackgroundWork
 from orchestrator.http.http1_server import BodyBudget, Http1Request, Http1ServerConnection
 from orchestrator.store.etcd_api.errors import HTTP_STATUS, NOT_FOUND, UNIMPLEMENTED, GatewayError, to_gateway_error
@@ -104,11 +105,15 @@ class EtcdGateway(Actor):
         elif self._path:
             os.makedirs(os.path.dirname(self._path), mode=0o700, exist_ok=True)
             _remove_socket_file(self._path)
-            self._server = await loop.create_unix_server(self._create_connection, self._path, backlog=BACKLOG)
+            self._server = abort_late_connections(
+                await loop.create_unix_server(self._create_connection, self._path, backlog=BACKLOG)
+            )
             os.chmod(self._path, 0o600)
             self.url = f"unix:{self._path}"
         else:
-            self._server = await loop.create_server(self._create_connection, *self._address, backlog=BACKLOG)
+            self._server = abort_late_connections(
+                await loop.create_server(self._create_connection, *self._address, backlog=BACKLOG)
+            )
             host, port = self._server.sockets[0].getsockname()[:2]
             self.url = f"http://{host}:{port}"
         status = await self._store.ask(StoreStatus())

@@ -1,4 +1,8 @@
 import gzip
+import queue
+import shutil
+import subprocess
+import sys
 import threading
 from pathlib import Path
 
@@ -72,3 +76,50 @@ def test_a_disk_that_hangs_holds_the_server_only_once(tmp_path, monkeypatch):
     audit_log.close()
     assert (tmp_path / "audit.log").read_bytes() == b"ab"
     assert reasons[:2] == ["the disk is too slow"] * 2
+
+
+def test_events_wait_until_the_file_can_be_written(tmp_path):
+    path, reasons = tmp_path / "audit.log", queue.Queue()
+    path.mkdir()
+    audit_log = AuditLog(LogSettings(str(path)), report=reasons.put)
+    audit_log.put(lambda: b"a")
+    assert "Is a directory" in reasons.get()
+    path.rmdir()
+    audit_log.put(lambda: b"b")
+    audit_log.close()
+    assert path.read_bytes() == b"ab"
+
+
+def test_a_full_disk_leaves_no_half_event_and_the_loss_is_logged(tmp_path):
+    program = """if True:
+        import pathlib, resource, sys
+        from tests.apiserver.audit.log_lines import write_lines
+        resource.setrlimit(resource.RLIMIT_FSIZE, (6, 6))
+        write_lines(pathlib.Path(sys.argv[1]), b"one\\n", b"two\\n", b"six\\n")
+    """
+    result = subprocess.run([sys.executable, "-B", "-c", program, tmp_path], capture_output=True, text=True, check=True)
+    assert (tmp_path / "audit.log").read_bytes() == b"one\n"
+    assert "total=2" in result.stderr
+
+
+def test_rotations_at_the_same_time_keep_every_file(tmp_path):
+    assert len(write_lines(tmp_path, LINE, LINE, LINE, clock=lambda: 1_800_000_000.0)) == 3
+
+
+def test_a_file_that_another_program_removes_is_created_again(tmp_path):
+    path = tmp_path / "audit.log"
+    audit_log = AuditLog(LogSettings(str(path)))
+    audit_log.put(lambda: b"a")
+    audit_log.put(lambda: path.unlink() or b"b")
+    audit_log.close()
+    assert path.read_bytes() == b"b"
+
+
+def test_events_are_written_while_an_old_file_is_compressed(tmp_path, monkeypatch):
+    is_written, copy, seen = threading.Event(), shutil.copyfileobj, []
+    monkeypatch.setattr(shutil, "copyfileobj", lambda *files: seen.append(is_written.wait(30)) or copy(*files))
+    audit_log = AuditLog(LogSettings(str(tmp_path / "audit.log"), 1, compress=True))
+    for line in (lambda: LINE, lambda: LINE, lambda: is_written.set() or b"a"):
+        audit_log.put(line)
+    audit_log.close()
+    assert seen == [True]

@@ -66,11 +66,11 @@ async def test_an_event_does_not_wait_for_others_for_ever(tmp_path: Path) -> Non
 
 async def test_a_failed_batch_is_sent_again(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
-        arrived = service.expect("/audit", 500, 503, 200)
+        arrived = service.expect("/audit", 500, *[503] * 5, 200)
         async with start_audited_server(tmp_path, service, max_size=1, first_backoff_seconds=0.01) as api:
             await api.create("configmaps", config_map("a"))
             await arrived.wait()
-        assert object_names_by_batch(service) == [["a"]] * 3
+        assert object_names_by_batch(service) == [["a"]] * 7
 
 
 async def test_requests_are_served_while_the_webhook_is_gone(tmp_path: Path) -> None:
@@ -79,6 +79,19 @@ async def test_requests_are_served_while_the_webhook_is_gone(tmp_path: Path) -> 
         async with start_audited_server(tmp_path, service, max_size=1, buffer_size=2) as api:
             for name in "abcdef":
                 assert (await api.create("configmaps", config_map(name))).code == 201
+            assert "buffer is full" in (await wait_until(lambda: read_causes(api.system)))["audit-loss"]
+
+
+async def test_a_batch_that_the_webhook_refuses_is_reported_even_after_later_batches_arrive(tmp_path: Path) -> None:
+    async with run_external_service(tmp_path) as service:
+        arrived = service.expect("/audit", *[400] * 5, 200)
+        async with start_audited_server(tmp_path, service, max_size=1, first_backoff_seconds=0.01) as api:
+            for name in "ab":
+                await api.create("configmaps", config_map(name))
+            await arrived.wait()
+            await wait_until(lambda: "audit-webhook" not in read_causes(api.system))
+            assert "1 in all" in read_causes(api.system)["audit-loss"]
+        assert object_names_by_batch(service) == [["a"]] * 5 + [["b"]]
 
 
 async def test_a_webhook_that_keeps_failing_is_a_degradation_until_it_takes_events(tmp_path: Path) -> None:

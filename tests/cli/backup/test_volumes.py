@@ -4,8 +4,10 @@ import shutil
 
 import pytest
 
-from orchestrator.cli.backup import replacement
+from orchestrator.cli.backup import packing, replacement
 from orchestrator.cli.backup.claims import match_directories
+from orchestrator.cli.backup.writers import group_volumes
+from orchestrator.kubelet.volumes.pauses import record_written_volume
 from tests.cli.backup.harness import original, podium, write_claims, write_file  # noqa: F401
 
 pytestmark = pytest.mark.slow
@@ -124,3 +126,32 @@ def test_a_machine_without_state_matches_directories_and_refuses_a_doubt(tmp_pat
     again, twice, lost = match_directories(["n-again-pvc-1", "n-twice-pvc-2", "n-lost-pvc-3"], tmp_path)
     assert (again.target, again.problem, lost.target, lost.problem) == ("n-again-pvc-5", "", "n-lost-pvc-3", "")
     assert "n-twice-pvc-2 or n-twice-pvc-6" in twice.problem
+
+
+@pytest.mark.parametrize("change", ["overwrite", "create", "delete"])
+def test_a_volume_that_changes_while_it_is_read_fails_the_backup(podium, original, tmp_path, monkeypatch, change):
+    folder, pack_volume = original / "claims/data", packing.pack_volume
+
+    def pack_and_change(name, directory):
+        yield from pack_volume(name, directory)
+        if change == "delete":
+            (folder / "file").unlink()
+        else:
+            (folder / ("file" if change == "overwrite" else "new")).write_text("changed meanwhile")
+
+    monkeypatch.setattr(packing, "pack_volume", pack_and_change)
+    output = podium("backup", "create", tmp_path / "archive", "--volumes", "--data-dir", original, code=1)
+    assert "claims/data has changed while it was read" in output
+    assert not (tmp_path / "archive").exists()
+
+
+def test_volumes_that_pods_connect_are_read_in_one_pause(tmp_path):
+    volumes = {name: tmp_path / "claims" / name for name in "abcde"}
+    for uid, names in {"1": "a", "2": "c", "3": "ac", "4": "d", "5": "x"}.items():
+        for name in names:
+            record_written_volume(tmp_path / "nodes/n/volumes" / uid, tmp_path / "claims" / name, uid)
+    groups = {
+        "".join(sorted(group.volumes)): sorted(writer.title for writer in group.writers)
+        for group in group_volumes([tmp_path], volumes)
+    }
+    assert groups == {"be": [], "ac": ["1", "2", "3"], "d": ["4"]}

@@ -85,7 +85,8 @@ async def test_closing_leaks_no_connection_at_any_step_of_its_acceptance(is_firs
                     client.connect(str(devices.folder / "kubelet.sock"))
                     for _ in range(turns):
                         await asyncio.sleep(0)
-                await asyncio.sleep(0)
+                for _ in range(3):  # The connection is set up, aborted and closed.
+                    await asyncio.sleep(0)
                 with pytest.raises(BrokenPipeError):
                     client.send(b"x")
     gc.collect()

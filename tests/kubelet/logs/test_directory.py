@@ -6,6 +6,7 @@ from pathlib import PurePath
 import pytest
 
 from orchestrator.kubelet.logs.directory import LogDirectory, format_link_path, format_pod_path
+from orchestrator.kubelet.runtime.process.shim_log import rotate_log
 from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
 from orchestrator.kubelet.settings import LogRotation
 
@@ -57,3 +58,16 @@ def test_links_of_pods_are_not_followed(tmp_path, place, target):
         logs.append_lines(LOG, [b"line\n"])
     logs.remove_entry(LOG.parents[1])
     assert ((outside / "0.log").read_text(), logs.list_entries()) == ("kept", [])
+
+
+@pytest.mark.parametrize(("rotations", "has_gap"), [(0, False), (1, False), (3, False), (5, True)])
+def test_every_file_that_the_runtime_still_has_is_linked(tmp_path, rotations, has_gap):
+    logs, source = LogDirectory(tmp_path / "node", LogRotation(2, 4)), tmp_path / "log"
+    source.write_text("0")
+    assert not logs.link_log(LOG, source)
+    for number in range(rotations):
+        rotate_log(str(source), 4)
+        source.write_text(str(number + 1))
+    assert bool(logs.link_log(LOG, source)) == has_gap
+    texts = [path.read_text() for path in sorted((tmp_path / "node" / LOG.parent).iterdir())]
+    assert texts == [str(number) for number in range(rotations, -1, -1)][:4]

@@ -49,7 +49,10 @@ async def change(machine, container_id, path):
     return json.loads(result.output)
 
 
-@pytest.mark.parametrize(("means", "pod"), [(LANDLOCK, {"strict": True}), (LANDLOCK, BY_DEFAULT), pytest.param(ROOT_LANDLOCK, BY_DEFAULT, marks=needs_root)])
+@pytest.mark.parametrize(
+    ("means", "pod"),
+    [(LANDLOCK, {"strict": True}), (LANDLOCK, BY_DEFAULT), pytest.param(ROOT_LANDLOCK, BY_DEFAULT, marks=needs_root)],
+)
 async def test_only_the_files_that_a_pod_may_write_can_be_changed(machine, pod):
     own, read_only, similar = (machine.create_volume(name) / "file" for name in ("open", "closed", "open2"))
     for file in (own, read_only, similar):

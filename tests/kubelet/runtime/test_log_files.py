@@ -1,4 +1,6 @@
 import os
+import subprocess
+import sys
 
 import pytest
 
@@ -47,3 +49,17 @@ def test_a_burst_of_output_is_spread_over_files_of_the_configured_size(tmp_path)
     writer.write(1, b"a\n" * 4 + b"b" * 200 + b"\nc\n")
     os.close(writer.file)
     assert [path.stat().st_size for path in sorted(tmp_path.iterdir())] == [42, 241, 84, 84]
+
+
+def test_a_log_says_how_many_lines_a_full_disk_has_cost(tmp_path):
+    program = """if True:
+        import resource, sys
+        from orchestrator.kubelet.runtime.process.shim_log import LogWriter
+        writer = LogWriter(sys.argv[1], 1000, 2)
+        for limit, text in ((100, b"a\\n"), (100, b"b\\nc\\nd\\n"), (100, b"e\\n"), (1000, b"f\\n")):
+            resource.setrlimit(resource.RLIMIT_FSIZE, (limit, 1000))
+            writer.write(1, text)
+    """
+    subprocess.run([sys.executable, "-B", "-c", program, tmp_path / "log"], check=True)
+    lines = [line.split(" ", 3)[3] for line in (tmp_path / "log").read_text().splitlines()]
+    assert lines == ["a", "b", "podium: this log lacks 3 lines: File too large", "f"]

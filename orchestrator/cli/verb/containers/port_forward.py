@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from actors.patterns.tasks import RequestTasks
+from actors.remoting.late_connections import abort_late_connections
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
@@ -110,7 +111,7 @@ async def start_listener(session: CommandSession, path: str, entry: PortMapping,
             writer.close()
 
     try:
-        server = await asyncio.start_server(on_connection, address, entry.local)
+        server = abort_late_connections(await asyncio.start_server(on_connection, address, entry.local))
     except OSError as error:
         raise CommandError(
             f"cannot listen on {format_url_host(address)}:{entry.local}: {error.strerror}; choose another port"

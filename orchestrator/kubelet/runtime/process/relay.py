@@ -7,6 +7,7 @@ from collections import OrderedDict
 from typing import Any, cast
 
 from actors.patterns.tasks import RequestTasks
+from actors.remoting.late_connections import abort_late_connections
 
 CONNECT_SECONDS = 10.0
 COPY_BYTES = 64 * 1024
@@ -35,7 +36,9 @@ class TcpRelay:
 
     async def open(self) -> None:
         """Start listening. Raises ``OSError`` if the port is in use."""
-        self._server = await asyncio.start_server(self._on_connection, *self._frontend, limit=COPY_BYTES)
+        self._server = abort_late_connections(
+            await asyncio.start_server(self._on_connection, *self._frontend, limit=COPY_BYTES)
+        )
 
     def close(self) -> None:
         if self._server is not None:

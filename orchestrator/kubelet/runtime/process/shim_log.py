@@ -42,6 +42,7 @@ class LogWriter:
         self.file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o640)
         self.size = os.fstat(self.file).st_size
         self.partial = {1: b"", 2: b""}
+        self.lost_lines, self.loss_reason = 0, ""
 
     def write(self, stream: int, data: bytes) -> None:
         data = self.partial[stream] + data
@@ -68,18 +69,45 @@ class LogWriter:
         )
 
     def append(self, text: bytes) -> None:
-        """Write whole entries. A file exceeds its size only if a single entry does."""
-        while text:
-            end = text.rfind(b"\n", 0, max(self.max_bytes - self.size, 0)) + 1
-            if end or not self.size:
-                end = end or text.index(b"\n") + 1
-                self.size += os.write(self.file, text[:end])
-                text = text[end:]
-            else:
-                os.close(self.file)
-                rotate_log(self.path, self.max_files)
-                self.__init_file()
+        """Write entries. Those that the disk does not take are counted, and the log says so as soon as it can."""
+        if self.lost_lines and text:
+            note = f"podium: this log lacks {self.lost_lines} lines: {self.loss_reason}"
+            if self.write_entries(self.format_entries(2, b"F", note.encode())):
+                self.lost_lines += text.count(b"\n")
+                return
+            self.lost_lines = 0
+        self.lost_lines += self.write_entries(text).count(b"\n")
 
-    def __init_file(self) -> None:
-        self.file = os.open(self.path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND | os.O_CLOEXEC, 0o640)
-        self.size = 0
+    def write_entries(self, text: bytes) -> bytes:
+        """Returns the entries that could not be written. A file exceeds its size only if a single entry does."""
+        try:
+            while text:
+                end = text.rfind(b"\n", 0, max(self.max_bytes - self.size, 0)) + 1
+                if end or not self.size:
+                    text = text[self.write_whole_entries(text[: end or text.index(b"\n") + 1]) :]
+                else:
+                    self.rotate()
+        except OSError as error:
+            self.loss_reason = error.strerror or ""
+        return text
+
+    def write_whole_entries(self, text: bytes) -> int:
+        """Returns the number of written bytes. Raises ``OSError`` if there is no room for the first entry."""
+        written = 0
+        try:
+            while written < len(text):
+                written += os.write(self.file, text[written:])
+        except OSError:
+            written = text.rfind(b"\n", 0, written) + 1
+            os.ftruncate(self.file, self.size + written)
+            if not written:
+                raise
+        self.size += written
+        return written
+
+    def rotate(self) -> None:
+        if os.path.exists(self.path):  # Otherwise the last rotation could not create the new file.
+            rotate_log(self.path, self.max_files)
+        file = os.open(self.path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND | os.O_CLOEXEC, 0o640)
+        os.close(self.file)
+        self.file, self.size = file, 0

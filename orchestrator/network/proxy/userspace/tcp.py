@@ -6,6 +6,7 @@ import struct
 from collections.abc import Callable
 
 from actors.patterns.tasks import RequestTasks
+from actors.remoting.late_connections import abort_late_connections
 from orchestrator.network.proxy.balancer import EndpointBalancer
 from orchestrator.network.proxy.candidates import Endpoint
 from orchestrator.network.proxy.listening import build_listen_arguments
@@ -50,8 +51,8 @@ class TcpForwarder:
         listen_arguments = (
             build_listen_arguments(frontend.address, frontend.port) if bound_socket is None else {"sock": bound_socket}
         )
-        self._server = await asyncio.start_server(
-            self._accept_connection, **listen_arguments, backlog=BACKLOG, limit=COPY_BYTES
+        self._server = abort_late_connections(
+            await asyncio.start_server(self._accept_connection, **listen_arguments, backlog=BACKLOG, limit=COPY_BYTES)
         )
 
     def update(self, service_port: ServicePort) -> None:
