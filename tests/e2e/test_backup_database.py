@@ -32,6 +32,10 @@ START = """
 [ -e /data/pg ] || initdb --auth trust --no-sync /data/pg
 exec postgres -D /data/pg -k /tmp -c dynamic_shared_memory_type=mmap
 """
+INSERT_FOREVER = """
+while :; do psql -h /tmp -qc 'insert into numbers select from generate_series(1, 100)' -c checkpoint ||
+  busybox sleep 1; done &
+"""
 LIST_FILES = "podium exec deployment/db -- busybox stat -c '%n %u:%g %a' /data /data/pg /data/pg/PG_VERSION"
 
 
@@ -151,6 +155,23 @@ def test_a_reinstalled_database_gets_its_rows_back_while_another_application_ans
 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("engine", ["docker", "podman"])
+def test_a_database_recovers_from_a_backup_that_was_made_while_it_wrote(engine):
+    with start_laptop(engine) as laptop:
+        archive, search_path = build_postgres_archive()
+        (laptop.user.home / "postgres.tar").write_bytes(archive)
+        laptop.run(f"{engine} import --change 'ENV PATH={search_path}' postgres.tar docker.io/library/postgres:local")
+        laptop.run("podium up --detach")
+        deploy(laptop, "postgres:local", INSERT_FOREVER + START, POSTGRES_ID)
+        query(laptop, "create table numbers (n serial primary key)")
+        query(laptop, "select 1 / count(*) from numbers")
+        assert "pausing the pod default/db-" in laptop.run("podium backup create --volumes backup.tar.gz 2>&1")
+        laptop.run("podium backup restore backup.tar.gz --claim data")
+        assert query(laptop, "select count(*) = count(distinct n) and count(*) % 100 = 0 from numbers") == "t"
+        laptop.run("podium down --grace-period 1")
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("engine", ["docker", "podman"])
 def test_a_backup_removes_the_container_of_a_killed_backup(engine):
     with start_laptop(engine) as laptop:
         laptop.run("podium up --detach")
@@ -165,6 +186,7 @@ def test_a_backup_removes_the_container_of_a_killed_backup(engine):
             kill -KILL $!
         """)
         assert laptop.run(list_containers) != before
+        laptop.wait("podium exec deployment/db -- ls /data/done")
         laptop.run("podium backup create --volumes backups/")
         assert laptop.run(list_containers) == before
         assert not list(laptop.data_dir.glob("*.part"))

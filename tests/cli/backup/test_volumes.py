@@ -129,7 +129,7 @@ def test_a_machine_without_state_matches_directories_and_refuses_a_doubt(tmp_pat
 
 
 @pytest.mark.parametrize("change", ["overwrite", "create", "delete"])
-def test_a_volume_that_changes_while_it_is_read_fails_the_backup(podium, original, tmp_path, monkeypatch, change):
+def test_a_volume_that_changes_while_it_is_read_fails_the_backup(podium, original, tmp_path, monkeypatch, change):  # noqa: F811
     folder, pack_volume = original / "claims/data", packing.pack_volume
 
     def pack_and_change(name, directory):
