@@ -338,7 +338,7 @@ class Schema:
         name = self._kinds.get((group, version, kind))
         if name is None:
             raise KeyError(f'no kind "{kind}" in "{group}/{version}" of Kubernetes {self.kubernetes}')
-        return self.get_named_type(name)
+        return self._types.get(name) or self.get_named_type(name)
 
     def get_named_type(self, name: str) -> Type:
         """The type with this OpenAPI name. Raises KeyError if there is none."""

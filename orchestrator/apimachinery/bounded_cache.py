@@ -14,6 +14,7 @@ TEXT_BYTES = 512
 """The ``entry_bytes`` for names, labels and other short text."""
 PART_BYTES = 4096
 """The ``entry_bytes`` for the encoded parts of objects, and for expressions."""
+_TEXT_TYPES = frozenset((bytes, str))
 
 
 class CachedFunction[V_co](Protocol):
@@ -32,7 +33,7 @@ def bounded_cache[V](entries: int, entry_bytes: int = TEXT_BYTES) -> Callable[[C
         def cached(*args: Any, **options: Any) -> V:
             nonlocal excess
             result = function(*args, **options)
-            size = len(args[0] if args and type(args[0]) in (bytes, str) and not args[1:] else f"{args}")
+            size = sum(map(len, args)) if _TEXT_TYPES.issuperset(map(type, args)) else len(f"{args}")
             if size > entry_bytes:
                 excess += size - entry_bytes
                 if excess > entries * entry_bytes:

@@ -117,7 +117,6 @@ def check_wildcard_subdomain(value: str) -> list[str]:
     return errors
 
 
-@bounded_cache(CACHE_SIZE)
 def check_path_segment(value: str) -> list[str]:
     """A name that is valid as a URL path segment, the only rule for RBAC objects, Events and some other kinds."""
     if value in (".", ".."):

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
+from operator import attrgetter
 from typing import NoReturn
 
 from orchestrator.apimachinery.encoded import Object
@@ -59,7 +60,8 @@ class Requirement:
         errors: list[FieldError] = []
         if texts := check_label_key(self.key):
             errors.append(invalid("key", self.key, "; ".join(texts)))
-        errors.extend(self._validate_value_count())
+        if self.operator != "=" or len(self.values) != 1:
+            errors += self._validate_value_count()
         for position, value in enumerate(self.values):
             if texts := check_label_value(value):
                 path = Path("values").index(position).key(self.key)
@@ -171,12 +173,11 @@ class Selector:
     __slots__ = ("_by_key", "_exact", "nothing", "requirements")
 
     def __init__(self, requirements: Iterable[Requirement] = (), *, nothing: bool = False) -> None:
-        self.requirements = tuple(sorted(requirements, key=lambda requirement: requirement.key))
+        self.requirements = tuple(sorted(requirements, key=attrgetter("key")))
         self.nothing = nothing
-        exact = all(requirement.operator in ("=", "==") for requirement in self.requirements)
-        wanted = {requirement.key: requirement.values[0] for requirement in self.requirements} if exact else {}
+        wanted = {term.key: term.values[0] for term in self.requirements if term.operator in ("=", "==")}
         # The fast path compares dicts. It cannot express two different values for one key, which match nothing.
-        self._exact = wanted.items() if exact and len(wanted) == len(self.requirements) else None
+        self._exact = wanted.items() if len(wanted) == len(self.requirements) else None
         self._by_key = _RequirementIndex(self.requirements) if len(self.requirements) > FEW_TERMS else None
 
     def matches(self, labels: Mapping[str, str] | None) -> bool:

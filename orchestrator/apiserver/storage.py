@@ -89,6 +89,11 @@ class StoreClient:
         """Convert values from a watch as a read would convert them. This base class returns them unchanged."""
         return values
 
+    @property
+    def is_local(self) -> bool:
+        """Whether ``get_nowait`` has an answer."""
+        return self.get_nowait(()) is not None
+
     def get_nowait(self, keys: Sequence[str]) -> GetReply | None:
         """The current values, if the store runs in this process and needs no other member to read them; else None."""
         reader = self._local.reader

@@ -21,7 +21,7 @@ def read_map_header(part: bytes) -> tuple[int, int]:
     raise ValueError(f"expected a MessagePack map, found the byte {first:#04x}")
 
 
-def encode_map_header(size: int) -> bytes:
+def _encode_map_header(size: int) -> bytes:
     if size < 16:
         return bytes((0x80 | size,))
     return struct.pack(">BH", 0xDE, size) if size < 65536 else struct.pack(">BI", 0xDF, size)
@@ -30,7 +30,7 @@ def encode_map_header(size: int) -> bytes:
 def extend_map(part: bytes, *entries: bytes) -> bytes:
     """Append ``entries``, each an encoded key followed by its encoded value, to the encoded map ``part``."""
     size, start = read_map_header(part)
-    return b"".join((encode_map_header(size + len(entries)), part[start:], *entries))
+    return b"".join((_encode_map_header(size + len(entries)), part[start:], *entries))
 
 
 def join_object_parts(rest: bytes, metadata: bytes, status: bytes = b"") -> bytes:

@@ -387,10 +387,12 @@ class Store(Actor):
             while busy:
                 if self._replica.is_restoring and self._snapshot is not None:
                     await asyncio.wait([self._snapshot])
+                applied = self._replica.applied
                 busy = await self._member.process_ready()
-                self._change_notifier.notify_if_due(self._state_machine)
-                self._schedule_lease_expiry()
-                await self._run_maintenance()
+                if not busy or self._replica.applied != applied:
+                    self._change_notifier.notify_if_due(self._state_machine)
+                    self._schedule_lease_expiry()
+                    await self._run_maintenance()
 
     async def _run_maintenance(self) -> None:
         """Keeps the log short, its appends fast and the history bounded, in small steps."""

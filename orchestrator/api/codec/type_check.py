@@ -6,6 +6,8 @@ the slower `decoding.ObjectDecoder`.
 
 import re
 from dataclasses import dataclass, field
+from functools import partial
+from operator import is_, is_not_none
 from typing import Any, Final
 
 from orchestrator.api.codec.decoding import ObjectDecoder, drops_empty, is_canonical_scalar, keeps_null
@@ -91,7 +93,7 @@ def _compile_object_test(type: Type) -> ConformanceTest:
             if expected is str:
                 if item.__class__ is not str or not item:
                     return False
-            elif expected is not _accept_any and not (expected or compile_field(key))(item):
+            elif not (expected or compile_field(key))(item):
                 return False
         return True
 
@@ -106,7 +108,7 @@ def _is_optional_string(field_info: Field) -> bool:
 def _compile_field_test(field_info: Field) -> ConformanceTest:
     """Compiles the test of a field. This happens at the field's first value, because types can be recursive."""
     if field_info.type.kind == "json" and not field_info.type.structural:
-        return lambda value: value is not None
+        return is_not_none
     if not drops_empty(field_info):
         return get_conformance_test(field_info.type)
     match field_info.type.kind:
@@ -115,7 +117,7 @@ def _compile_field_test(field_info: Field) -> ConformanceTest:
         case "map":
             return _compile_map_test(field_info.type, may_be_empty=False)
         case "boolean":
-            return lambda value: value is True
+            return partial(is_, True)
     test = get_conformance_test(field_info.type)
     return lambda value: bool(value) and test(value)
 
@@ -180,7 +182,7 @@ _TESTS: Final[dict[str, ConformanceTest]] = {
     "string": lambda value: value.__class__ is str,
     "boolean": lambda value: value.__class__ is bool,
     "int32": lambda value: value.__class__ is int and -0x8000_0000 <= value <= 0x7FFF_FFFF,
-    "int64": _make_scalar_test("int64"),
+    "int64": lambda value: value.__class__ is int and -(1 << 63) <= value < 1 << 63,
     "number": _make_scalar_test("number"),
     "bytes": _make_scalar_test("bytes"),
     "int_or_string": lambda value: value.__class__ is str or is_canonical_scalar(value, "int32"),
@@ -190,8 +192,8 @@ _TESTS: Final[dict[str, ConformanceTest]] = {
     ),
     "time": lambda value: value.__class__ is str and _match_canonical_time(value) is not None,
     "micro_time": lambda value: value.__class__ is str and match_canonical_micro_time(value) is not None,
-    "raw": lambda value: value is not None,
-    "fields": lambda value: value is not None,
+    "raw": is_not_none,
+    "fields": is_not_none,
     "json": _accept_any,
     "any": _accept_any,
     "schema_or_bool": lambda value: value.__class__ is bool,

@@ -78,9 +78,10 @@ def _collect_matches(value: Any, node: _Node, location: Location, matches: list[
         return
     if (field := node.field) is not None and (field.applies is None or field.applies(value)):
         matches.append((field, location))
-    for key, child in node.children.items():
-        if key == "*":
-            for position in range(len(value)) if isinstance(value, list) else value:
-                _collect_matches(value[position], child, (*location, position), matches)
-        elif key in value:
-            _collect_matches(value[key], child, (*location, key), matches)
+    children = node.children
+    if (child := children.get("*")) is not None:
+        for position in range(len(value)) if isinstance(value, list) else value:
+            _collect_matches(value[position], child, (*location, position), matches)
+    if children and value.__class__ is dict:
+        for key in filter(value.__contains__, children):
+            _collect_matches(value[key], children[key], (*location, key), matches)

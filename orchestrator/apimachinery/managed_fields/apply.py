@@ -128,17 +128,16 @@ def _select_entries_for_update(live: Object | None, new: Object, subresource: st
 
 def _diff_fields(live: Object | None, new: Object, shape: Shape, reset: FieldSet) -> tuple[FieldSet, FieldSet]:
     compiled = get_layout(shape, not shape.structural)
-    changed, removed = compiled.compare(_strip_untracked_fields(live or {}), _strip_untracked_fields(new))
+    changed, removed = compiled.compare(_blank_untracked_fields(live or {}), _blank_untracked_fields(new))
     return remove_subtrees(changed or {}, reset), remove_subtrees(removed or {}, reset)
 
 
-_UNTRACKED = frozenset(key[2:] for key in _STRIPPED["f:metadata"] if key != ".")
+_BLANK_METADATA = {key[2:]: "" for key in _STRIPPED["f:metadata"] if key != "."}
 
 
-def _strip_untracked_fields(obj: Object) -> Object:
-    """The object without the values that no manager can own, so that a comparison ignores them."""
-    metadata = {key: value for key, value in (obj.get("metadata") or {}).items() if key not in _UNTRACKED}
-    return {**obj, "apiVersion": "", "kind": "", "metadata": metadata}
+def _blank_untracked_fields(obj: Object) -> Object:
+    """The object with "" for the values that no manager can own, so that a comparison ignores them."""
+    return {**obj, "apiVersion": "", "kind": "", "metadata": (obj.get("metadata") or {}) | _BLANK_METADATA}
 
 
 def apply(

@@ -129,7 +129,7 @@ class MapLayout(Layout):
             if (
                 not fields
                 and child.struct
-                and isinstance(child.layout, MapLayout | ListLayout)
+                and isinstance(child.layout, (MapLayout, ListLayout))
                 and item not in (None, {})
             ):
                 continue
@@ -144,11 +144,15 @@ class MapLayout(Layout):
         old, new = old or {}, new or {}
         if old.__class__ is not dict or new.__class__ is not dict:
             return MEMBER, None  # A custom object has the wrong type here; validation refuses it.
+        children = self._children
         for name, item in new.items():
             old_item = old.get(name, ABSENT)
             if old_item is item or old_item == item:
                 continue
-            self._compare_child(name, old_item, item, changed, removed)
+            if item and (child := children.get(name)) is not None and child.layout is LEAF:
+                changed[child.key] = MEMBER
+            else:
+                self._compare_child(name, old_item, item, changed, removed)
         if not new.keys() >= old.keys():
             for name in [name for name in old if name not in new]:
                 self._compare_child(name, old[name], ABSENT, changed, removed)
@@ -188,7 +192,7 @@ class MapLayout(Layout):
                 item is None
                 and live.get(name)
                 and child is not None
-                and isinstance(child.layout, MapLayout | ListLayout)
+                and isinstance(child.layout, (MapLayout, ListLayout))
             ):
                 continue  # null changes nothing in a map or list that is merged, unless it is empty
             if child is None or name not in live or (item is None and child.layout is not DEDUCED):
@@ -314,8 +318,10 @@ class ListLayout(Layout):
         if not value:
             return MEMBER
         result: FieldSet = {".": MEMBER}
-        for key, item in self.index_elements(value).items():
-            result[key] = self._collect_element_fields(item)
+        collect_fields = self.items.all_fields
+        for item in value:
+            key = self.element_key(item)
+            result[key] = MEMBER if key in result else collect_fields(item)  # Duplicates are owned as a whole.
         return result
 
     def owned_fields(self, value: Any, path: str | None) -> FieldSet:

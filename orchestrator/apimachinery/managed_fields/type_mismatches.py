@@ -99,14 +99,13 @@ def _find_list_mismatches(value: Any, shape: Shape) -> _Mismatches:
 
 
 def _describe_scalar_mismatch(value: Any, kind: str) -> str:
-    is_number = isinstance(value, int | float) and not isinstance(value, bool)
     if kind in _STRINGS and not isinstance(value, str):
         return f"expected string, got &value.valueUnstructured{{Value:{shorten_quotation(_format_go_literal(value))}}}"
-    if kind in _NUMBERS and not is_number:
+    if kind in _NUMBERS and value.__class__ not in (int, float):
         return f"expected numeric (int or float), got {_GO.get(type(value), 'map[string]interface {}')}"
     if kind == "boolean" and not isinstance(value, bool):
         return f"expected boolean, got &{{{_format_value(value)}}}"
-    if kind in _UNTYPED and isinstance(value, dict | list):
+    if kind in _UNTYPED and isinstance(value, (dict, list)):
         return f"expected any scalar, got &{{{_format_value(value)}}}"
     return ""
 

@@ -104,7 +104,7 @@ def _compute_indexed_fields(write: Write, stored_resource: Resource, new: Object
 
 def _encode_reusing_spec(new: Object, old: Object, current: Value) -> EncodedObject:
     """Encode ``new``. If its fields other than metadata and status are shared with ``old``, their bytes are reused."""
-    for key in new.keys() | old.keys():
+    for key in new | old:
         if key not in ("metadata", "status") and new.get(key) is not old.get(key):
             return encode(new)
     metadata = dict(new["metadata"])

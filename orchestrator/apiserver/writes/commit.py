@@ -50,6 +50,8 @@ class WriteCommitter:
         self._leases = leases
         self._clock = clock
         self._addresses = addresses
+        self._keeps_values = True
+        """Whether reading the store cost a message at the last commit. If not, nobody reads the last values."""
 
     @property
     def allocation_epoch(self) -> int:
@@ -101,6 +103,7 @@ class WriteCommitter:
                 self._last_values.drop(write.key)
                 write.reject(error)
             return []
+        self._keeps_values = not self._storage.is_local
         return [
             write
             for write, change, result in zip(writes, changes, results, strict=True)
@@ -156,7 +159,7 @@ class WriteCommitter:
             if mirrored:
                 self._mirror.drop(change.key, revision)
         elif encoded is not None:
-            if not change.lease:
+            if self._keeps_values and not change.lease:
                 self._last_values.record_commit(change, encoded, revision)
             if mirrored:
                 self._mirror.put(change.key, encoded.parts(), revision)

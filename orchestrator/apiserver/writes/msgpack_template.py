@@ -3,23 +3,25 @@
 Each copy fills the placeholders with its own strings.
 """
 
-import struct
+import re
 from collections.abc import Iterator, Mapping, Sequence
+from functools import reduce
+from operator import getitem
 from typing import Any
 
 import msgspec
 
-from orchestrator.client.splice import encode_map_header
-
 Path = tuple[str | int, ...]
 """The path to a nested value, as field names and list indexes."""
 Placeholder = tuple[int, str]
-"""The index of the string that fills a placeholder, and a ``%`` format for it; with "" the string is inserted
-unchanged."""
+"""The index of the string that fills a placeholder, and a ``%`` format for it."""
 ANY_ELEMENT = "*"
 """The path element that stands for every element of a list."""
 
 _encode = msgspec.msgpack.Encoder().encode
+_MARK = b"\xc1" * 9
+"""No encoded JSON value has these bytes: 0xC1 is neither a type of MessagePack nor UTF-8, and a number has 8 bytes."""
+_split_at_marks = re.compile(b"\xc4." + _MARK + b"(.{4})", re.DOTALL).split
 
 
 class MsgpackTemplate:
@@ -86,15 +88,13 @@ def extract_placeholders(value: Any, steps: tuple[PathStep, ...], placeholders: 
         return False
     for step in steps:
         child = value.get(step.name)
-        if child is None:
-            if step.name in value:
-                return False
-            placeholders.extend(("",) * step.path_count)
-        elif not step.children:
-            if child.__class__ is not str:
-                return False
+        if child.__class__ is str and not step.children:
             placeholders.append(child)
             value[step.name] = "" if child else None
+        elif child is None and step.name not in value:
+            placeholders += ("",) * step.path_count
+        elif not step.children:
+            return False
         elif not step.in_list:
             if not extract_placeholders(child, step.children, placeholders):
                 return False
@@ -130,65 +130,30 @@ def compile_template(
 ) -> MsgpackTemplate:
     """Encode ``value`` with a placeholder at each path in ``placeholder_paths``, and for each map key in ``keys``.
 
-    ``value_count`` is the number of strings that ``fill`` will get; it is only needed with ``keys``.
+    This changes ``value``. ``value_count`` is the number of strings that ``fill`` will get; it is only needed with
+    ``keys``.
     """
-    ancestors = {path[:size] for path in placeholder_paths for size in range(len(path))}
-    for key in keys or ():
-        ancestors |= _find_ancestors_of_key(value, key)
-    parts: list[bytes | Placeholder] = []
-    _split_at_placeholders(value, (), placeholder_paths, ancestors, keys or {}, parts)
-    segments = [b""]
-    value_indexes: list[int] = []
-    formatted: list[Placeholder] = []
-    for part in parts:
-        if isinstance(part, bytes):
-            segments[-1] += part
+    for path, index in placeholder_paths.items():
+        try:
+            holder = reduce(getitem, path[:-1], value)
+        except LookupError:
             continue
-        segments += (b"", b"")
-        if part[1]:
-            value_indexes.append(value_count + len(formatted))
-            formatted.append(part)
-        else:
-            value_indexes.append(part[0])
-    return MsgpackTemplate(segments, tuple(value_indexes), tuple(formatted))
+        if path[-1] in holder:
+            holder[path[-1]] = _build_mark(index)
+    for index, key in enumerate(keys or (), value_count):
+        value = _replace_key(value, key, _build_mark(index))
+    segments = _split_at_marks(_encode(value))
+    return MsgpackTemplate(segments, tuple(map(int.from_bytes, segments[1::2])), tuple(keys.values()) if keys else ())
 
 
-def _find_ancestors_of_key(value: Any, key: str, path: Path = ()) -> set[Path]:
-    """The paths of the maps and lists that contain the map key ``key`` at any depth."""
-    if not isinstance(value, dict | list) or not value or _encode(key) not in _encode(value):
-        return set()
-    children = value.items() if isinstance(value, dict) else enumerate(value)
-    return {path}.union(*[_find_ancestors_of_key(item, key, (*path, name)) for name, item in children if item])
+def _build_mark(index: int) -> bytes:
+    return _MARK + index.to_bytes(4)
 
 
-def _split_at_placeholders(
-    value: Any,
-    path: Path,
-    placeholder_paths: Mapping[Path, int],
-    ancestors: set[Path],
-    keys: Mapping[str, Placeholder],
-    parts: list[bytes | Placeholder],
-) -> None:
-    """Append the encoded parts and the placeholders of ``value`` to ``parts``.
-
-    ``ancestors`` has the paths of all maps and lists that contain a placeholder. Other values are encoded whole.
-    """
-    if path in placeholder_paths:
-        parts.append((placeholder_paths[path], ""))
-    elif path in ancestors and isinstance(value, dict):
-        parts.append(encode_map_header(len(value)))
-        for key, item in value.items():
-            parts.append(keys.get(key) or _encode(key))
-            _split_at_placeholders(item, (*path, key), placeholder_paths, ancestors, keys, parts)
-    elif path in ancestors and isinstance(value, list):
-        parts.append(_encode_list_header(len(value)))
-        for position, item in enumerate(value):
-            _split_at_placeholders(item, (*path, position), placeholder_paths, ancestors, keys, parts)
-    else:
-        parts.append(_encode(value))
-
-
-def _encode_list_header(size: int) -> bytes:
-    if size < 16:
-        return bytes((0x90 | size,))
-    return struct.pack(">BH", 0xDC, size) if size < 65536 else struct.pack(">BI", 0xDD, size)
+def _replace_key(value: Any, key: str, mark: bytes) -> Any:
+    """A copy of ``value`` in which every map has ``mark`` in place of the key ``key``."""
+    if not value or not isinstance(value, (dict, list)) or key.encode() not in _encode(value):
+        return value
+    if isinstance(value, list):
+        return [_replace_key(item, key, mark) for item in value]
+    return {mark if name == key else name: item and _replace_key(item, key, mark) for name, item in value.items()}

@@ -60,7 +60,7 @@ class Lane:
         self.batches_in_flight = 0
         """The number of batches in progress."""
         self.dispatch_scheduled = False
-        """Whether ``WriteQueue._start_batches`` is already scheduled for this lane."""
+        """Whether ``WriteQueue._start_batch`` is already scheduled for this lane."""
         self.prepare_lock = asyncio.Lock()
         """Held while a batch is prepared, because interleaving two batches would delay both."""
 
@@ -129,15 +129,16 @@ class WriteQueue:
             and (lane.waiting or lane.ready)
         ):
             lane.dispatch_scheduled = True
-            self._start_task(self._start_batches(lane), "writes")
+            self._start_task(self._start_batch(lane), "writes")
 
-    async def _start_batches(self, lane: Lane) -> None:
-        """Start the writes that arrive in this turn of the event loop, in at most ``MAX_BATCHES_IN_FLIGHT`` batches."""
+    async def _start_batch(self, lane: Lane) -> None:
+        """Run the writes that arrive in this turn of the event loop. Those that do not fit go into the next batch."""
         await asyncio.tasks.sleep(0)
         lane.dispatch_scheduled = False
-        while lane.batches_in_flight < MAX_BATCHES_IN_FLIGHT and (batch := self._dequeue_batch(lane)):
+        if batch := self._dequeue_batch(lane):
             lane.batches_in_flight += 1
-            self._start_task(self._run_batch(lane, batch), "writes")
+            self._schedule_dispatch(lane)
+            await self._run_batch(lane, batch)
 
     def _dequeue_batch(self, lane: Lane) -> list[Write]:
         """Dequeue the next group of writes to commit together. A write whose key is in use waits for that key."""
@@ -183,11 +184,13 @@ class WriteQueue:
     def _coalesce_waiting_updates(self, key: str, first: Write, waiters: deque[Write], lane: Lane) -> None:
         """Let the updates that wait for the key start together with the first one."""
         count = 0
+        reply = self._storage.get_nowait((key,))
+        current = self._last_values.get(key) if reply is None else reply.values[0]
         while (
             waiters
             and waiters[0].plan.can_chain
             and waiters[0].single is first.single
-            and not is_too_large_for_loop(waiters[0], self._last_values.get(key))
+            and not is_too_large_for_loop(waiters[0], current)
             and count < MAX_COALESCED_UPDATES
         ):
             lane.ready.append(waiters.popleft())
@@ -199,7 +202,8 @@ class WriteQueue:
         """Process the writes of a batch. Returns when each write has its response or has left the batch."""
         try:
             while batch:
-                batch = self._detach_heavy_writes(await self._prepare_and_commit(lane, batch))
+                if batch := await self._prepare_and_commit(lane, batch):
+                    batch = self._detach_heavy_writes(batch)
         finally:
             lane.batches_in_flight -= 1
         self._schedule_dispatch(lane)
@@ -251,7 +255,7 @@ class WriteQueue:
         keys_to_read: dict[str, None] = {}
         needs: dict[PrefetchRequest | None, None] = {}
         uncached_writes: list[Write] = []
-        is_store_local = self._storage.get_nowait(()) is not None
+        is_store_local = self._storage.is_local
         for write in batch:
             write.attempts += 1
             dry_run = write.call.options.dry_run
@@ -274,7 +278,8 @@ class WriteQueue:
         for value in (self._storage.get_nowait(keys) or await self._storage.get(keys)).values:
             if value is not None:
                 values_by_key[value.key] = value
-                self._last_values.put(value)
+                if not is_store_local:
+                    self._last_values.put(value)
                 self._mirror.put(value.key, value.parts, value.mod_revision)
         for write in uncached_writes:
             write.set_fresh_value(values_by_key.get(write.key))

@@ -416,7 +416,9 @@ def _build_create_template(sample: WriteSample, spec: TemplateSpec) -> WriteTemp
     )
     placeholders = sample.cache_key.placeholders if spec.request_paths else [metadata["name"]]
     template = WriteTemplate(
-        compile_template(metadata, _select_paths_under(placeholder_paths, "metadata") | {("uid",): len(placeholders)}),
+        _compile_part(
+            result.metadata, _select_paths_under(placeholder_paths, "metadata") | {("uid",): len(placeholders)}
+        ),
         _compile_part(result.status, {}) if result.status else None,
         _compile_part(result.rest, _select_paths_under(placeholder_paths, "")),
         sample.fields,

@@ -347,4 +347,9 @@ class ReplyBuilder[T]:
 
 def diff_parts(new: EncodedObject, old: Value) -> tuple[bytes | None, ...]:
     """The encoded parts of ``new`` (metadata, status and the rest), with None for each that equals the stored part."""
-    return tuple([None if part == before else part for part, before in zip(new.parts(), old.parts, strict=True)])
+    metadata, status, rest = old.parts
+    return (
+        None if new.metadata == metadata else new.metadata,
+        None if new.status == status else new.status,
+        None if new.rest == rest else new.rest,
+    )

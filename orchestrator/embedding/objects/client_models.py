@@ -3,6 +3,7 @@
 import re
 from collections.abc import Mapping
 from datetime import UTC, datetime
+from types import NoneType
 from typing import Any, Protocol, runtime_checkable
 
 from orchestrator.api.schema import load_schema
@@ -11,6 +12,7 @@ from orchestrator.embedding.fields import Fields, get_original
 
 MODEL_NAME = re.compile(r"(?P<group>[A-Za-z]*?)(?P<version>V\d+(?:(?:alpha|beta)\d+)?)(?P<kind>\w+?)(?P<list>List)?")
 """The class names of the official client, such as ``V1Pod``, ``V1PodList`` and ``EventsV1Event``."""
+_SCALARS = str, int, float, NoneType
 
 
 @runtime_checkable
@@ -30,11 +32,11 @@ def convert_object(obj: Mapping[str, Any] | Model) -> Object:
 
 def convert_models(value: Any) -> Any:
     """A copy of ``value`` with a dict in place of each model, and text in place of each time."""
-    if value is None or isinstance(value, str | int | float):
+    if isinstance(value, _SCALARS):
         return value
-    if isinstance(value, Mapping):
+    if isinstance(value, (dict, Mapping)):
         return {name: convert_models(child) for name, child in value.items()}
-    if isinstance(value, list | tuple):
+    if isinstance(value, (list, tuple)):
         return [convert_models(child) for child in value]
     if isinstance(value, datetime):
         return value.astimezone(UTC).isoformat().replace("+00:00", "Z")

@@ -395,10 +395,10 @@ def count_new_bytes(record: ChangeRecord) -> int:
 
 
 def _count_unshared_bytes(parts: Parts, others: Parts) -> int:
-    total = sum(map(len, parts))
-    for part, other in zip(parts, others, strict=False):
-        if part is other:
-            total -= len(part)
+    total = 0
+    for position, part in enumerate(parts):
+        if position >= len(others) or part is not others[position]:
+            total += len(part)
     return total
 
 

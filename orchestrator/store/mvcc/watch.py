@@ -188,8 +188,10 @@ class WatchRegistry:
                     self._announce_first_key(self._watchers[number], record.value)
         events_by_filter: dict[WatchFilter, tuple[WatcherGroup[Watcher], list[Event]]] = {}
         for record in records:
+            if not (groups := self._groups.find(record)):
+                continue
             record_events = RecordEvents(record)
-            for group in self._groups.find(record):
+            for group in groups:
                 event = record_events.event_for_filter(group.required_fields, group.filter.previous)
                 if event is not None:
                     entry = events_by_filter.get(group.filter)

@@ -4,7 +4,6 @@ Watchers with the same filter form one ``WatcherGroup``. Groups are found by key
 field. So with 5,000 kubelets that each watch their own node, an event of a pod costs one lookup.
 """
 
-from collections.abc import Iterator
 from typing import NamedTuple
 
 from orchestrator.store.mvcc.directory import directory_of
@@ -67,14 +66,17 @@ class _PrefixBucket[W]:
     def is_empty(self) -> bool:
         return not self._unfiltered and not self._by_source
 
-    def find(self, record: ChangeRecord) -> Iterator[WatcherGroup[W]]:
-        """The watcher groups whose filter may match the new or the previous value of ``record``."""
-        yield from self._unfiltered
+    def collect(self, record: ChangeRecord, groups: list[WatcherGroup[W]]) -> None:
+        """Adds the watcher groups whose filter may match the new or the previous value of ``record``."""
+        groups += self._unfiltered
         for source, by_field in self._by_source.items():
-            new_fields = read_fields(record.value, source).items()
-            old_fields = () if record.previous is None else read_fields(record.previous, source).items()
-            for field in dict.fromkeys((*new_fields, *old_fields)):
-                yield from by_field.get(field, ())
+            new_fields = read_fields(record.value, source)
+            for field in new_fields.items():
+                groups += by_field.get(field, ())
+            if record.previous is not None and (old_fields := read_fields(record.previous, source)) != new_fields:
+                for field in old_fields.items():
+                    if field not in new_fields.items():
+                        groups += by_field.get(field, ())
 
     def _count_groups(self, field: tuple[str, str]) -> int:
         return len(self._by_source.get(get_field_source(field[0]), {}).get(field, ()))
@@ -106,15 +108,16 @@ class WatcherGroupIndex[W]:
             del self._groups[group.filter]
             self._unindex_group(group)
 
-    def find(self, record: ChangeRecord) -> Iterator[WatcherGroup[W]]:
+    def find(self, record: ChangeRecord) -> list[WatcherGroup[W]]:
         """The watcher groups that a record may concern, each once."""
         key = record.value.key
-        yield from self._by_key.get(key, ())
+        groups = [*self._by_key.get(key, ())]
         for bucket in self._find_buckets(key):
-            yield from bucket.find(record)
+            bucket.collect(record, groups)
         for prefix in self._partial_prefixes:
             if key.startswith(prefix):
-                yield from self._buckets[prefix].find(record)
+                self._buckets[prefix].collect(record, groups)
+        return groups
 
     def _find_buckets(self, key: str) -> list[_PrefixBucket[W]]:
         directory = directory_of(key)

@@ -191,7 +191,7 @@ class StoreMember:
 
     def propose(self, command: Command, callback: ProposalCallback | None) -> None:
         token, retriable = self._next_token(), False
-        if isinstance(command, WriteCommand | TxnCommand) and not self.replica.is_sole_voter:
+        if not self.replica.is_sole_voter and isinstance(command, WriteCommand | TxnCommand):
             retriable = True
             if not command.request_id:
                 command = msgspec.structs.replace(command, request_id=f"{self._name}.{token}")
