@@ -7,7 +7,7 @@ OLDEST_PEER = "0.8.0"
 
 DEFAULT_RELEASE = "1.37.2"
 """The release that is served by default. It also emulates the earlier versions."""
-NEWEST_RELEASE = "1.38.0-rc.0"
+NEWEST_RELEASE = "1.38.0"
 
 RELEASES = {int(release.split(".")[1]): release for release in (DEFAULT_RELEASE, NEWEST_RELEASE)}
 """The releases by their minor version. Each has a folder in ``api/generated``."""
