@@ -8,6 +8,8 @@ from orchestrator.cluster.errors import ConfigError
 
 S3_SCHEME = "s3://"
 KEEP_ALL = "all"
+PAUSE_NOTICE = "pausing the pod"
+"""The beginning of a message of the command that is no warning."""
 RETENTION_WARNING = "older backups are not deleted"
 """The words by which the schedule recognizes this warning of ``podium backup create``."""
 ENCRYPTION_REMEDY = (

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from actors import Actor, Tell
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
-from orchestrator.cluster.backup_policy import RETENTION_WARNING, BackupPolicy
+from orchestrator.cluster.backup_policy import PAUSE_NOTICE, RETENTION_WARNING, BackupPolicy
 from orchestrator.controllers.jobs.schedule import CronSchedule
 from orchestrator.daemon.datadir import LAST_BACKUP_FILE, DataDirKind, inspect_data_dir
 from orchestrator.health import BackgroundWork
@@ -110,13 +110,14 @@ class BackupScheduler(Actor):
                 code, output = await self._run_podium(build_backup_arguments(self._policy, self._cluster_dir))
         except OSError as error:
             code, output = 1, str(error) or f"the backup took more than {TIMEOUT_SECONDS / 3600:g} hours"
-        message = "; ".join(output.strip().splitlines()[-3:]) or f"the backup ended with code {code}"
+        lines = [line for line in output.strip().splitlines() if PAUSE_NOTICE not in line]
+        message = "; ".join(lines[-3:]) or f"the backup ended with code {code}"
         if code:
             self.context.log.warning("a scheduled backup failed", reason=message)
             self._recorder.event(EVENT_SUBJECT, WARNING, "BackupFailed", message)
             BACKUP.report_failure(message)
         else:
-            if len(output.strip().splitlines()) > 1:  # The command has logged the backup, but not its warnings.
+            if len(lines) > 1:  # The command has logged the backup, but not its warnings.
                 self.context.log.warning("a scheduled backup has warnings", result=message)
             self._recorder.event(EVENT_SUBJECT, NORMAL, "BackupCreated", message)
             self._last_backup = self._record_backup(started)

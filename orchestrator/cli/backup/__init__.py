@@ -35,7 +35,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     default_help = "(default: the setting backup.destination, or backups/ in the data directory)"
     create = actions.add_parser("create", help="back up a running or stopped cluster", allow_abbrev=False)
     create.add_argument("location", nargs="?", help=f"a file, a directory or s3://BUCKET/PREFIX {default_help}")
-    create.add_argument("--volumes", action="store_true", help="include the local volumes of this machine")
+    create.add_argument("--volumes", action="store_true", help="include this machine's volumes, pausing their pods")
     create.add_argument("--keep", type=int, metavar="N", help="keep only the newest N backups made with this option")
     key_help = "encrypt for the age keys in FILE, which is created if it is missing"
     create.add_argument("--encryption-key", type=Path, metavar="FILE", help=key_help)

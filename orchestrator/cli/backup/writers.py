@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from orchestrator.cli.backup.errors import BackupError, print_warning
+from orchestrator.cluster.backup_policy import PAUSE_NOTICE
 from orchestrator.cluster.cleanup import find_docker_engine
 from orchestrator.cluster.owner_labels import CRI_DIRECTORY, PODMAN_MARKER, compute_owner_hash
 from orchestrator.daemon.runtime_choice import read_last_runtime
@@ -76,7 +77,7 @@ def pause_writers(group: VolumeGroup) -> Iterator[None]:
 
 @contextmanager
 def _pause_writer(writer: Writer, containers: PodContainers) -> Iterator[None]:
-    print_warning(f"pausing the pod {writer.title} while its volumes are read")
+    print_warning(f"{PAUSE_NOTICE} {writer.title} while its volumes are read")
     try:
         with ExitStack() as stack:
             try:
