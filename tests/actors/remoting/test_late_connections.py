@@ -29,6 +29,8 @@ async def close_after(turns, address):
 
 def test_closing_leaks_no_connection_at_any_step_of_its_acceptance(tmp_path, monkeypatch, recwarn):
     monkeypatch.chdir(tmp_path)
+    gc.collect()
+    recwarn.clear()
     for turns in range(6):
         asyncio.run(close_after(turns, "socket"), loop_factory=asyncio.SelectorEventLoop)
     gc.collect()

@@ -94,8 +94,9 @@ def test_a_full_disk_leaves_no_half_event_and_the_loss_is_logged(tmp_path):
     program = """if True:
         import pathlib, resource, sys
         from tests.apiserver.audit.log_lines import write_lines
-        resource.setrlimit(resource.RLIMIT_FSIZE, (6, 6))
+        resource.setrlimit(resource.RLIMIT_FSIZE, (6, -1))
         write_lines(pathlib.Path(sys.argv[1]), b"one\\n", b"two\\n", b"six\\n")
+        resource.setrlimit(resource.RLIMIT_FSIZE, (-1, -1))
     """
     result = subprocess.run([sys.executable, "-B", "-c", program, tmp_path], capture_output=True, text=True, check=True)
     assert (tmp_path / "audit.log").read_bytes() == b"one\n"

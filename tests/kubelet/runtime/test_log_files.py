@@ -56,8 +56,8 @@ def test_a_log_says_how_many_lines_a_full_disk_has_cost(tmp_path):
         import resource, sys
         from orchestrator.kubelet.runtime.process.shim_log import LogWriter
         writer = LogWriter(sys.argv[1], 1000, 2)
-        for limit, text in ((100, b"a\\n"), (100, b"b\\nc\\nd\\n"), (100, b"e\\n"), (1000, b"f\\n")):
-            resource.setrlimit(resource.RLIMIT_FSIZE, (limit, 1000))
+        for limit, text in ((100, b"a\\n"), (100, b"b\\nc\\nd\\n"), (100, b"e\\n"), (-1, b"f\\n")):
+            resource.setrlimit(resource.RLIMIT_FSIZE, (limit, -1))
             writer.write(1, text)
     """
     subprocess.run([sys.executable, "-B", "-c", program, tmp_path / "log"], check=True)
