@@ -320,6 +320,9 @@ class Ref(Address, Generic[P]):
             self._system.too_large(self.path, frame, error.size, error.limit)
         return False
 
+    def _forget_ask(self, correlation: int) -> None:
+        """Release what ``_deliver_frame`` keeps for an ask that has got no reply."""
+
     def _check_cycle(self, sender: Cell) -> None:
         """Raise ``AskCycle`` if a handler of ``sender`` would deadlock by waiting for this actor."""
         check_cycle(sender, self._resolve_cell())

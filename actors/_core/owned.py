@@ -52,11 +52,12 @@ def start_task(cell: Cell, coroutine: Coroutine[Any, Any, Any], name: str, trace
     if trace is not None:
         context.run(current.cause.set, trace)
     task = schedule_task(cell.system.loop, coroutine, f"{cell.path}: {name}", context)
-    _register_task(cell, task)
+    register_task(cell, task)
     return task
 
 
-def _register_task(cell: Cell, work: asyncio.Future[Any], sends: bool = False) -> None:
+def register_task(cell: Cell, work: asyncio.Future[Any], sends: bool = False) -> None:
+    """Cancel ``work`` when the instance ends. With ``sends``, a drain waits for it."""
     if cell.tasks is None:
         cell.tasks = {}
     cell.tasks[work] = sends
@@ -68,7 +69,7 @@ def start_background(
     """Start an owned task whose crash is the actor's crash. With ``sends``, a drain waits for the task to end."""
     task = start_task(cell, coroutine, name, current.current_cause())
     if sends:
-        _register_task(cell, task, sends)
+        register_task(cell, task, sends)
     task.add_done_callback(partial(_on_background_task_done, cell))
     return task
 
@@ -115,7 +116,7 @@ def start_deferred_reply(cell: Cell, later: Later, correlation: int, frame: Fram
     cell.system.asks.redirect(correlation, None)
     work = later.reply
     if asyncio.isfuture(work):
-        _register_task(cell, work)
+        register_task(cell, work)
     else:
         work = start_task(cell, work, later.name, cell.trace)
     work.add_done_callback(partial(_on_reply_task_done, cell, correlation, frame))
@@ -124,7 +125,7 @@ def start_deferred_reply(cell: Cell, later: Later, correlation: int, frame: Fram
 
 
 def _on_background_task_done(cell: Cell, task: asyncio.Task[Any]) -> None:
-    if not _unregister_task(cell, task) or task.cancelled():
+    if not unregister_task(cell, task) or task.cancelled():
         return
     error = task.exception()
     if error is not None:
@@ -139,7 +140,7 @@ def _on_reply_task_done(cell: Cell, correlation: int, frame: Frame, task: asynci
             exit_ = cell.exit or Exit(KILLED, "the task of the reply was cancelled")
             cell.system.answer_down(correlation, cell, exit_)
     finally:
-        if _unregister_task(cell, task):
+        if unregister_task(cell, task):
             cell.end_reply()
 
 
@@ -168,7 +169,7 @@ def get_task_name(work: asyncio.Future[Any]) -> str:
     return work.get_name() if hasattr(work, "get_name") else "a future"
 
 
-def _unregister_task(cell: Cell, task: asyncio.Future[Any]) -> bool:
+def unregister_task(cell: Cell, task: asyncio.Future[Any]) -> bool:
     """Forget a finished task. Returns False if it belonged to an earlier instance, which abandoned it."""
     if cell.tasks is None or task not in cell.tasks:
         return False

@@ -52,7 +52,7 @@ class Workers:
         self._waiters: list[asyncio.Future[None]] = []
         self._wake_pending = False  # ``_wake_up`` is scheduled
         self._stopped = False
-        self.stream_bursts = 0  # counts what streams have begun to send
+        self._before_batches: list[Callable[[], None]] = []
         self._busy_count = 0  # of batches, clean-ups and restarts
         # A test loop varies ``_direct_asks_left``.
         self._choose: Callable[[int], int] = getattr(system.loop, "_choose_step_count", int)
@@ -67,6 +67,12 @@ class Workers:
 
     def schedule(self, cell: Cell) -> None:
         self._ready.append(cell)
+        if not self._wake_pending:
+            self._wake_soon()
+
+    def call_before_batches(self, function: Callable[[], None]) -> None:
+        """Call ``function``, which must not raise, before the next ready actors run."""
+        self._before_batches.append(function)
         if not self._wake_pending:
             self._wake_soon()
 
@@ -111,19 +117,13 @@ class Workers:
 
     def idle(self) -> bool:
         """Whether no actor is ready, no handler runs and no instance is being ended or restarted."""
-        return not self._ready and not self._busy_count
+        return not (self._ready or self._busy_count or self._before_batches)
 
     async def until_idle(self) -> None:
         """Wait until no actor has a message that it could handle now, no handler runs and no restart is in progress."""
-        bursts = 0
-        while not self.idle() or bursts != self.stream_bursts:
-            if self.idle():  # Between two bursts, the task of a stream needs two turns of the event loop.
-                bursts = self.stream_bursts
-                await asyncio.tasks.sleep(0)
-                await asyncio.tasks.sleep(0)
-            else:
-                self._waiters.append(waiter := self._loop.create_future())
-                await waiter
+        while not self.idle():
+            self._waiters.append(waiter := self._loop.create_future())
+            await waiter
 
     def _notify_if_idle(self) -> None:
         if self._waiters and self.idle():
@@ -162,8 +162,11 @@ class Workers:
 
     def _wake_up(self) -> None:
         self._wake_pending = False
-        if self._ready:
-            self._run_ready_actors(self._monotonic() + TURN_SECONDS)
+        if self._before_batches:
+            functions, self._before_batches = self._before_batches, []
+            for function in functions:
+                function()
+        self._run_ready_actors(self._monotonic() + TURN_SECONDS)
 
     def _run_ready_actors(self, turn_deadline: float) -> None:
         ready, loop, budget = self._ready, self._loop, BUDGET

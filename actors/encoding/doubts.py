@@ -54,7 +54,10 @@ _watched: weakref.WeakSet[type] = weakref.WeakSet()
 
 def is_plain(value: Any, permitted: frozenset[type] = _PLAIN_TYPES) -> bool:
     """Whether ``value``, which must have no cycle, has only refs, times in UTC and parts of the ``permitted`` types."""
-    level = [value]
+    cls = type(value)
+    if cls in SCALAR_TYPES:
+        return True
+    level = gc.get_referents(value) if cls in permitted else [value]
     while level:
         if not permitted.issuperset(map(type, level)):
             for part in [part for part in level if type(part) not in permitted]:

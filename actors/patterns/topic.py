@@ -14,7 +14,7 @@ import msgspec
 
 from actors._core.cell import State
 from actors._core.keyed import KeyedRestartManager
-from actors._core.stream import CAPACITY, CREDIT, HANDLING_SECONDS, Stream
+from actors._core.stream import CAPACITY, CREDIT, HANDLING_SECONDS, Stream, encode_message
 from actors.actor import Actor
 from actors.call import PLAIN
 from actors.encoding.report import Report
@@ -256,7 +256,8 @@ class Topic(Actor):
                 backlog.append(message)
         while self._idle_keys:
             self._wake_idle_key(self._idle_keys.popitem()[0])
-        slow = [(ref, stream) for ref, stream in self._streams.items() if not stream.offer(message)]
+        encoded = encode_message(self.context._cell, message)
+        slow = [(ref, stream) for ref, stream in self._streams.items() if not stream._offer_encoded(message, encoded)]
         for ref, stream in slow:
             if stream.ended is not None:
                 self._streams.pop(ref, None)

@@ -176,6 +176,10 @@ class RemoteRef[P](Ref[P]):
         elif connector is not None:
             connector.withdraw(self._node, (self, watcher))
 
+    def _forget_ask(self, correlation: int) -> None:
+        if self._peer is not None:
+            self._peer.asked.pop(correlation, None)
+
     def _check_cycle(self, sender: Cell) -> None:
         """Does nothing: chases detect cycles over several nodes after the message is sent."""
 

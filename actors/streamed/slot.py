@@ -82,8 +82,7 @@ class StreamAsk:
         self.ref._system.asks.close(self._ask)
         if not isinstance(self._room, bool):
             self._room.cancel()
-        if (peer := getattr(self.ref, "_peer", None)) is not None:
-            peer.asked.pop(self._ask[0], None)
+        self.ref._forget_ask(self._ask[0])
 
     def find_error(self) -> Exception | None:
         """Why the stream, whose ask is answered, has failed. None if it is complete."""

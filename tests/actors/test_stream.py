@@ -272,3 +272,90 @@ async def test_a_consumer_that_fails_when_full_costs_its_message_and_no_more() -
         assert streams[0].statistics().dropped + len(seen) <= 8
         assert seen
         assert seen[0] == 0
+
+
+async def test_a_change_after_the_push_does_not_reach_the_consumer() -> None:
+    """SEMANTICS 13.7"""
+    seen: list[Any] = []
+
+    class Keeper(Actor):
+        async def receive(self, message: Odd) -> None:
+            seen.append(message.what)
+
+    streams: list[Stream] = []
+    async with System() as system:
+        await system.spawn(Producer, await system.spawn(Keeper), streams, wait)
+        numbers = [1]
+        await streams[0].push(Odd(numbers))
+        numbers.append(2)
+        await streams[0].drained()
+    assert seen == [[1]]
+
+
+async def test_all_messages_that_were_sent_before_close_are_handled() -> None:
+    seen: list[Any] = []
+    async with System() as system:
+        _, stream = await spawn_stream_pair(system, wait, seen, seconds=1.0, credit=3, capacity=5)
+        for number in range(5):
+            await stream.push(Item(number))
+        await asyncio.sleep(0.1)
+        stream.close()
+        await stream.drained()
+        await system.idle()
+        assert seen == [0, 1, 2]
+
+
+async def test_a_stream_to_a_full_mailbox_keeps_its_order_and_leaves_one_message_waiting() -> None:
+    """SEMANTICS 13.1, 13.4"""
+    seen: list[Any] = []
+    streams: list[Stream] = []
+    async with System() as system:
+        consumer = await system.spawn(Consumer, seen, 1.0, mailbox=Mailbox(1))
+        await system.spawn(Producer, consumer, streams, wait, 4, 12)
+        for number in range(12):
+            await streams[0].push(Item(number))
+        await asyncio.sleep(0.5)
+        assert len(consumer._cell.box.waiting[0]) == 1
+        await streams[0].drained()
+        assert seen == list(range(12))
+
+
+async def test_stop_can_use_a_stream_that_was_sending() -> None:
+    class Polite(Producer):
+        async def stop(self, exit_: Any) -> None:
+            await self.made[0].push(Item(9))
+            await self.made[0].drained()
+
+    seen: list[Any] = []
+    async with System() as system:
+        producer = await system.spawn(Polite, await system.spawn(Consumer, seen, 0.1), [], wait)
+        await producer.ask(Send(3))
+        await asyncio.sleep(0.05)
+        await system.stop_actor(producer)
+        assert seen == [0, 1, 2, 9]
+
+
+async def test_a_handler_that_waits_until_its_stream_is_drained_is_part_of_a_cycle() -> None:
+    """SEMANTICS 13.6"""
+
+    class Patient(Producer):
+        async def receive(self, message: Any) -> Any:
+            reply = await super().receive(message)
+            await self.made[0].drained()
+            return reply
+
+    seen: list[Any] = []
+    async with System() as system:
+        consumer = await system.spawn(Consumer, seen, 0.1, system.ref("producer"))
+        producer = await system.spawn(Patient, consumer, [], wait, name="producer")
+        assert await producer.ask(Send(1), timeout=1.0) == 1
+        assert any(isinstance(entry, AskCycle) for entry in seen)
+
+
+async def test_an_exception_in_the_key_of_the_consumers_mailbox_crashes_the_producer() -> None:
+    streams: list[Stream] = []
+    async with System() as system:
+        consumer = await system.spawn(Consumer, [], mailbox=Mailbox(1, keep_latest(lambda message: 1 / 0)))
+        producer = await system.spawn(Producer, consumer, streams, wait, restart=temporary)
+        await streams[0].push(Item(0))
+        assert "ZeroDivisionError" in (await producer.ended()).error
