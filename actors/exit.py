@@ -22,6 +22,8 @@ MISSING = "missing"
 """There was no such actor."""
 IDLE = "it was idle"
 """The detail of ``NORMAL`` that watchers get when the actor of a key is stopped until its next message."""
+NEW_LEASE = "its system has lost its lease, and the stored state may differ from the one in memory"
+"""The detail of ``CRASHED`` for an actor that has to read its state again. The restart does not count."""
 SYSTEM_STOPS = "its system stops"
 """The detail of ``MISSING`` or ``SHUTDOWN`` when a message is not handled, or a key moves, because the system stops."""
 

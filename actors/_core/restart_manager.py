@@ -8,7 +8,7 @@ from typing import Any
 from actors._core import lifecycle
 from actors._core.cell import Cell, State
 from actors.errors import KeyRefused, StartFailed, StoreFailed
-from actors.exit import CRASHED, INTENSITY, SHUTDOWN, Exit
+from actors.exit import CRASHED, INTENSITY, NEW_LEASE, SHUTDOWN, Exit
 from actors.log import log
 from actors.supervision import Intensity, Keyed, Strategy, one_for_one, select_children_to_restart, should_restart_after
 
@@ -134,7 +134,7 @@ class RestartManager:
         restart_state = self._get_restart_state(cell)
         await lifecycle.tear_down_instance(cell, exit_)
         while should_restart and not self._should_skip_restart(cell):
-            if self._exceeds_limit(restart_state):
+            if exit_.error != NEW_LEASE and self._exceeds_limit(restart_state):
                 exit_ = self._give_up_on_child(cell, exit_)
                 break
             await self._wait_for_backoff([cell])
@@ -239,7 +239,7 @@ class RestartManager:
         cause = first.exit or Exit(CRASHED)
         for cell in reversed(cells):
             await self._end_instance_for_restart(cell, cause)
-        if self._exceeds_limit(self._get_restart_state(first)):
+        if cause.error != NEW_LEASE and self._exceeds_limit(self._get_restart_state(first)):
             final_exit = self._give_up_on_child(first, cause)
             for cell in cells:
                 self._clear_restart_task(cell)

@@ -2,7 +2,8 @@
 
 Below the prefix are ``nodes/`` (the systems), ``claims/`` (who holds each key), ``states/`` and ``events/``. Each
 transaction requires that the key of the system has the revision which the last one gave it. A request that was given
-up, but arrives later, therefore has no effect.
+up, but arrives later, therefore has no effect. If that key has an earlier revision than etcd has confirmed, etcd was
+restored from a snapshot, and the lease is over.
 """
 
 import asyncio
@@ -21,7 +22,7 @@ from actors.durable.etcd_client import (
     decode_key,
     decode_value,
 )
-from actors.durable.store import Change, Holder, Stored, compute_prefix_end
+from actors.durable.store import Change, Holder, Stored, compute_prefix_end, report_lost_writes
 from actors.errors import KeyRefused, LeaseLost, StoreFailed
 
 MAX_OPERATIONS = 100
@@ -88,6 +89,7 @@ class EtcdSession:
         self._granted = 0  # the latest lease that is not revoked, also after a failed ``open``
         self._created = 0  # the revision that created the key of this system
         self._revision = 0  # the latest of that key; 0 if a transaction may still be under way
+        self._confirmed = 0  # the latest of that key that etcd has confirmed
 
     # The lease
 
@@ -99,6 +101,9 @@ class EtcdSession:
             self._lease = 0
             await self._client.open()
             try:
+                if await self._has_lost_writes():
+                    report_lost_writes(self._name, self._node)
+                self._confirmed = 0
                 await self._revoke_lease()
                 response = await self._call_idempotent("lease/grant", {"TTL": int(self.lease_seconds)})
                 lease = self._granted = int(response["ID"])
@@ -111,7 +116,15 @@ class EtcdSession:
             except BaseException:
                 await self._client.close()
                 raise
-            self._lease = lease
+            self._lease, self._confirmed = lease, self._revision
+
+    async def _has_lost_writes(self) -> bool:
+        """A snapshot contains the leases, so a lease outlasts the restore."""
+        if not (confirmed := self._confirmed):
+            return False
+        response = await self._call_idempotent("kv/range", {"key": self._node_key, "keys_only": True})
+        revisions = [response["header"]["revision"], *(entry["mod_revision"] for entry in response.get("kvs", []))]
+        return min(map(int, revisions)) < confirmed
 
     async def _open_for_reading(self) -> None:
         """Open without a lease, so that nothing is or can be written. Raises ``StoreFailed``."""
@@ -154,7 +167,7 @@ class EtcdSession:
         """Extend the lease. Raises ``LeaseLost`` if it is over."""
         lease = self._lease
         response = await self._call_idempotent("lease/keepalive", {"ID": lease})
-        if not lease or not int(response["result"].get("TTL", 0)):
+        if not lease or not int(response["result"].get("TTL", 0)) or await self._has_lost_writes():
             if self._lease == lease:
                 self._lease = 0
             raise self._build_lease_lost_error()
@@ -320,7 +333,7 @@ class EtcdSession:
                     if self._revision or await self._fence_earlier_transactions(lease):
                         condition = build_comparison(self._node_key, "MOD", self._revision)
                         responses = await self._try_transaction(
-                            condition, [build_put(self._node_key, lease=lease), *operations]
+                            [condition], [build_put(self._node_key, lease=lease), *operations]
                         )
                         if responses is not None:
                             return responses
@@ -338,17 +351,18 @@ class EtcdSession:
 
     async def _fence_earlier_transactions(self, lease: int) -> bool:
         """Make transactions fail that are still under way. Returns False if the lease is over."""
-        condition = build_comparison(self._node_key, "CREATE", self._created)
-        if await self._try_transaction(condition, [build_put(self._node_key, lease=lease)]) is None:
+        is_complete = {**build_comparison(self._node_key, "MOD", self._confirmed - 1), "result": "GREATER"}
+        conditions = [build_comparison(self._node_key, "CREATE", self._created), is_complete]
+        if await self._try_transaction(conditions, [build_put(self._node_key, lease=lease)]) is None:
             self._lease = 0
         return bool(self._lease)
 
-    async def _try_transaction(self, condition: Any, operations: list[Any]) -> list[Any] | None:
-        """Do ``operations``. Returns None if ``condition`` is not true."""
-        response = await self._client.call("kv/txn", {"compare": [condition], "success": operations})
+    async def _try_transaction(self, conditions: list[Any], operations: list[Any]) -> list[Any] | None:
+        """Do ``operations``. Returns None unless all ``conditions`` are true."""
+        response = await self._client.call("kv/txn", {"compare": conditions, "success": operations})
         if not response.get("succeeded"):
             return None
-        self._revision = int(response["header"]["revision"])
+        self._revision = self._confirmed = int(response["header"]["revision"])
         responses: list[Any] = response["responses"]
         return responses
 
@@ -364,7 +378,7 @@ class EtcdSession:
             raise StoreFailed(self._name, str(error)) from error
 
     def _build_lease_lost_error(self) -> LeaseLost:
-        return LeaseLost(self._name, f"the lease of {self._node} is over (lease_seconds)")
+        return LeaseLost(self._name, f"the lease of {self._node} is over (lease_seconds), or writes were lost")
 
     def _build_key(self, kind: str, name: str) -> bytes:
         return f"{self._prefix}{kind}/{name}".encode()

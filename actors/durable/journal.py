@@ -38,12 +38,13 @@ class DeferredState:
 class JournalEntry:
     """The changes of one actor in one commit."""
 
-    __slots__ = ("callbacks", "change", "marks")
+    __slots__ = ("callbacks", "change", "marks", "refusal")
 
     def __init__(self, change: Change) -> None:
         self.change = change
         self.callbacks: list[CommitCallback] = []
         self.marks: dict[str, Change] = {}  # changes of wake-up marks, which are committed together with ``change``
+        self.refusal: StoreFailed | None = None  # fails the commit of this entry
 
     def list_changes(self) -> list[Change]:
         """New marks come first and deleted marks last, because a store may split a large commit."""
@@ -97,6 +98,8 @@ class Journal:
         """The name of a system on a shared store that looks random, until something is found under that name."""
         self.adopt: Callable[[str], Awaitable[None]] | None = None
         """With a shared store, this is awaited before a key or a prefix is read; see ``sharding.adoption``."""
+        self.check_writer: Callable[[str], None] = lambda key: None
+        """Raises ``LeaseLost`` if the instance that writes a key has read it under an earlier lease."""
         self.lease = 1
         """The number of the lease in a shared store. States loaded under an earlier one are not saved any more."""
         self.keep_lease: Callable[[], None] = lambda: None
@@ -258,6 +261,8 @@ class Journal:
         failure: StoreFailed | None = None
         try:
             for entry in entries:
+                if entry.refusal is not None:
+                    raise entry.refusal
                 state: object = entry.change.state
                 if type(state) is DeferredState:
                     entry.change.state = await self.compute(len(state), state.__bytes__)

@@ -4,6 +4,9 @@ Each transaction first locks the row of its system in ``nodes``. Whoever takes o
 row, and therefore waits for a transaction that is still under way. If the client of that transaction is frozen or
 lost, its server process is ended first.
 
+Each transaction also writes its number after the lease in that row. If the row has a lower number than the database has
+confirmed, the database has lost writes, and the lease is over.
+
 No setting, lock or prepared statement outlasts a transaction, so a pooler may give each transaction another connection.
 Statements without arguments are sent together, because they take one round trip and never wait for the client.
 """
@@ -19,7 +22,7 @@ import asyncpg
 
 from actors.durable.postgres_pool import FAILURES, TRANSIENT, ConnectionPool
 from actors.durable.postgres_states import PIECE_BYTES, SELECT_PIECES, insert_large_state, join_pieces
-from actors.durable.store import Change, Holder, Stored, compute_prefix_end
+from actors.durable.store import Change, Holder, Stored, compute_prefix_end, report_lost_writes
 from actors.errors import KeyRefused, LeaseLost, StoreFailed
 
 RETRY_SECONDS = 0.1
@@ -75,6 +78,8 @@ class PostgresSession:
         self._lease_prefix = uuid.uuid4().hex  # A lease is this prefix and a number.
         self._lease_count = 0
         self._lease = ""
+        self._transaction_count = 0
+        self._confirmed = ""  # the lease and the number of the last confirmed transaction
         self._writing = asyncio.Lock()
         self._transaction_in_doubt = False  # a transaction may still be under way
 
@@ -88,6 +93,7 @@ class PostgresSession:
         self._pool.open()
         try:
             await self._create_tables()
+            await self._look_for_lost_writes()
             while not await self._register_node():
                 if loop.time() >= deadline:
                     raise StoreFailed("PostgreSQL", f"another system is called {self._node!r}")
@@ -95,7 +101,21 @@ class PostgresSession:
         except BaseException:
             self._pool.close()
             raise
-        self._lease = self._format_latest_lease()
+        self._lease = self._confirmed = self._format_latest_lease()
+
+    async def _look_for_lost_writes(self) -> None:
+        """The row can be missing, and then shows nothing: other systems delete it when the lease has expired."""
+        select = 'SELECT FROM {0}.nodes WHERE starts_with(lease, $1) AND lease COLLATE "C" < $2'
+        if self._confirmed and await self._execute(select, self._lease_prefix, self._confirmed):
+            report_lost_writes("PostgreSQL", self._node)
+        self._confirmed = ""
+
+    def _format_lease_condition(self) -> str:
+        """Selects the row of this system, if its lease lasts and no write is lost. Raises ``LeaseLost``."""
+        if not self._lease:
+            raise self._build_lease_lost_error()
+        return f"""starts_with(lease, '{self._lease}') AND lease COLLATE "C" >= '{self._confirmed}'
+            AND ends > clock_timestamp()"""
 
     async def _open_for_reading(self) -> None:
         """Open without a lease, so that nothing is or can be written. Raises ``StoreFailed``."""
@@ -156,17 +176,17 @@ class PostgresSession:
     async def renew(self) -> None:
         """Extend the lease. Raises ``LeaseLost`` if it is over."""
         update = f"""{SETTINGS} UPDATE {{0}}.nodes SET ends = clock_timestamp() + interval '{self.lease_seconds:f} s'
-            WHERE lease = '{self._lease}' AND ends > clock_timestamp()"""
+            WHERE {self._format_lease_condition()}"""
         if not await self._execute(update, urgent=True):
             raise self._build_lease_lost_error()
 
     async def _renew_from_other_loop(self) -> None:
         """Like ``renew``, while the session's own event loop is held. That loop repeats an unfinished transaction."""
         other = PostgresSession(self._store, self._node)
-        other._lease = self._lease
+        other._lease, other._confirmed = self._lease, self._confirmed
         other._pool.open()
         try:
-            await other._end_abandoned_transactions(f"lease = '{other._lease}'")
+            await other._end_abandoned_transactions(other._format_lease_condition())
             await other.renew()
         finally:
             other._pool.close()
@@ -292,7 +312,7 @@ class PostgresSession:
         async with self._writing:
             while lease and lease == self._lease:
                 if self._transaction_in_doubt:
-                    await self._end_abandoned_transactions(f"lease = '{lease}'")
+                    await self._end_abandoned_transactions(f"starts_with(lease, '{lease}')")
                 try:
                     return await self._try_transaction(lease, work)
                 except FAILURES as error:
@@ -302,12 +322,16 @@ class PostgresSession:
         raise self._build_lease_lost_error()
 
     async def _try_transaction[T](self, lease: str, work: Callable[[Any], Awaitable[T]]) -> T:
+        if lease != self._lease:
+            raise self._build_lease_lost_error()
+        self._transaction_count += 1
+        numbered = f"{lease}{self._transaction_count:016}"
         begin = f"""BEGIN; {SETTINGS}
             SET LOCAL idle_in_transaction_session_timeout = {self._compute_milliseconds(1 / 2)};
-            SELECT FROM {self._schema}.nodes WHERE lease = '{lease}' AND ends > clock_timestamp() FOR UPDATE"""
+            UPDATE {self._schema}.nodes SET lease = '{numbered}' WHERE {self._format_lease_condition()}"""
         try:
             async with self._pool.acquire() as connection:
-                if await connection.execute(begin) != "SELECT 1":
+                if await connection.execute(begin) != "UPDATE 1":
                     if self._lease == lease:
                         self._lease = ""
                     raise self._build_lease_lost_error()
@@ -317,6 +341,8 @@ class PostgresSession:
             self._transaction_in_doubt = True
             raise
         self._transaction_in_doubt = False
+        if lease == self._lease:
+            self._confirmed = numbered
         return result
 
     def _compute_milliseconds(self, share_of_lease: float) -> int:
@@ -326,7 +352,7 @@ class PostgresSession:
         return statement.format(self._schema)
 
     def _build_lease_lost_error(self) -> LeaseLost:
-        return LeaseLost("PostgreSQL", f"the lease of {self._node} is over (lease_seconds)")
+        return LeaseLost("PostgreSQL", f"the lease of {self._node} is over (lease_seconds), or writes were lost")
 
 
 def _convert_error(error: BaseException) -> StoreFailed:

@@ -6,6 +6,8 @@ from typing import Protocol
 
 import msgspec
 
+from actors.log import log
+
 RATE_PREFIX = "//rate/"
 """Precedes the key under which a ``Jobs`` actor with a rate limit stores when its last job began."""
 NODE_PREFIX = "//nodes/"
@@ -82,6 +84,7 @@ class Session(Store, Protocol):
     It has a lease, which begins with ``open`` and lasts ``lease_seconds`` after the begin of the last successful
     ``renew``. When it is over, the claims of the system are free, and every method raises ``StoreFailed`` until
     ``open`` is called again. Nothing that the system sent to the database under an earlier lease has an effect then.
+    The lease is also over if the database has lost a write that it had confirmed.
     """
 
     lease_seconds: float
@@ -95,6 +98,15 @@ class Session(Store, Protocol):
 
     async def release(self, keys: Sequence[str]) -> None:
         """Give up claims."""
+
+
+def report_lost_writes(store: str, node: str) -> None:
+    log.error(
+        "the database has lost confirmed writes, so the actors start again from what is stored",
+        store=store,
+        node=node,
+        cause="a restored backup, or a failover to a standby that was behind",
+    )
 
 
 class SharedStore(Protocol):

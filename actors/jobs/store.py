@@ -26,6 +26,7 @@ class JobStore:
         self._cell = cell
         self._actor = cell.actor
         self._journal = journal
+        self._lease = journal.lease
         self._prefix = f"{state_key(cell)}//"
         self._mark = WakeupMark(cell, journal, self._prefix)
         self._unfinished = Schedule()
@@ -92,6 +93,8 @@ class JobStore:
     def _write_change(self, change: Change) -> JournalEntry:
         previous = self._journal.find_pending_entry(change.key)
         entry = self._journal.write(change)
+        if self._journal.lease != self._lease:
+            entry.refusal = StoreFailed(self._prefix, "the lease under which the jobs were loaded is over")
         if entry is not previous:  # A change that joins an earlier change keeps that position in the commit.
             self._last_write = entry
         entry.callbacks.append(self._crash_on_store_failure)

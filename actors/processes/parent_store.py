@@ -40,6 +40,8 @@ async def serve_store_request(journal: Journal, message: Any) -> Any:
             case ListKeys(prefix, after, limit):
                 return await journal.list_keys(prefix, after, limit)
             case Commit(changes):
+                for change in changes:
+                    journal.check_writer(change.key)
                 waits = [wait_for_commit(journal.write(change)) for change in changes]
                 for failure in await asyncio.gather(*waits):
                     if failure is not None:

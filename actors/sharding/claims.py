@@ -18,6 +18,7 @@ from actors.exit import MOVED, Exit
 from actors.log import log
 from actors.sharding.addresses import NodeAddresses
 from actors.sharding.held_loop import HeldLoop
+from actors.sharding.own_states import OwnStates
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
@@ -53,6 +54,7 @@ class Claims:
         self._lease: object | None = object()  # None from its loss until the next one begins
         self._renewed_at = 0.0  # when the last successful renewal began
         self.lease_seconds = session.lease_seconds
+        self.own_states = OwnStates(system)
         self.addresses = NodeAddresses(system.name, session, address, system.loops)
         if hasattr(session, "_renew_from_other_loop"):  # A state in etcd is too small to hold the loop for long.
             journal.keep_lease = HeldLoop(system, self.lease_seconds, self._renew_from_other_loop).note_progress
@@ -206,6 +208,8 @@ class Claims:
 
     async def _begin_lease(self) -> None:
         await self._journal.drain_lost_lease()
+        self.own_states.mark_outdated()
         await self._session.open()
+        self.own_states.restart_outdated()
         await self._renew_within(self.lease_seconds / 2)  # A slow ``open`` does not tell when the lease began.
         self._lease, self.addresses.is_announced = object(), False

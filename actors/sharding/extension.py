@@ -32,7 +32,8 @@ class Sharding(Extension):
         self.holds, self.release = self.claims.holds, self.claims.release
         self.postpone_stream = self.handover.postpone_stream
         storage.lease_seconds, storage.answer_call = session.lease_seconds, self._answer_call
-        storage.journal.adopt = Adoption(system, session, storage.journal).adopt
+        self._adoption = Adoption(system, session, storage.journal)
+        storage.journal.adopt, storage.journal.check_writer = self._prepare_read, self.claims.own_states.check_write
         if looks_random(system.name) and not storage.has_stable_name:
             storage.journal.doubtful_name = system.name
 
@@ -41,6 +42,10 @@ class Sharding(Extension):
 
     async def close(self, seconds: float) -> None:
         self.claims.stop()
+
+    async def _prepare_read(self, key: str) -> None:
+        await self._adoption.adopt(key)
+        self.claims.own_states.note_read(key)
 
     @property
     def has_peers(self) -> bool:

@@ -6,7 +6,7 @@ import subprocess
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -21,25 +21,27 @@ def find_etcd_binary() -> str | None:
 
 
 @contextmanager
-def run_etcd(folder: Path, *options: str) -> Iterator[str]:
+def run_etcd(folder: Path, *options: str, ports: Sequence[int] = ()) -> Iterator[str]:
     """Run etcd for as long as the context lasts, and yield its URL."""
-    with run_etcd_cluster([folder], *options) as processes:
+    with run_etcd_cluster([folder], *options, ports=ports) as processes:
         yield next(iter(processes))
 
 
 @contextmanager
-def run_etcd_cluster(folders: list[Path], *options: str) -> Iterator[dict[str, subprocess.Popen[bytes]]]:
+def run_etcd_cluster(
+    folders: list[Path], *options: str, ports: Sequence[int] = ()
+) -> Iterator[dict[str, subprocess.Popen[bytes]]]:
     """Run a member in each folder, and yield the processes by their URLs. ``--cert-file`` turns TLS on."""
     program = find_etcd_binary()
     if program is None:
         skip_unavailable("etcd is not installed")
-    ports, scheme = iter(find_free_ports(3 * len(folders))), "https" if "--cert-file" in options else "http"
-    peers = {folder.name: f"http://127.0.0.1:{next(ports)}" for folder in folders}
+    unused, scheme = iter(ports or find_free_ports(3 * len(folders))), "https" if "--cert-file" in options else "http"
+    peers = {folder.name: f"http://127.0.0.1:{next(unused)}" for folder in folders}
     processes, health_urls = {}, []
     try:
         for folder in folders:
-            client, peer = f"{scheme}://127.0.0.1:{next(ports)}", peers[folder.name]
-            health_urls.append(f"http://127.0.0.1:{next(ports)}")
+            client, peer = f"{scheme}://127.0.0.1:{next(unused)}", peers[folder.name]
+            health_urls.append(f"http://127.0.0.1:{next(unused)}")
             command = [
                 *(program, *options, "--name", folder.name, "--data-dir", str(folder)),
                 *("--logger", "zap", "--log-level", "error", "--listen-metrics-urls", health_urls[-1]),
