@@ -5,7 +5,8 @@ Modules in reading order:
 - One actor: ``fields`` (finds the durable fields of a class), ``key`` (where the state is stored),
   ``keeper`` (loads, writes and erases the state), ``saver`` (saves after each message, and holds replies back),
   ``state`` (snapshots and events), ``initial`` (the values of a new actor), ``snapshot`` (the stored form),
-  ``field_codec`` (encodes the fields), ``read_back`` (refuses values that would not be read back),
+  ``field_codec`` (encodes the fields), ``unknown_data`` (keeps the stored fields that the class lacks),
+  ``read_back`` (refuses values that would not be read back),
   ``lookalikes`` (refuses declarations that store nothing), ``erasure`` (deletes descendants and ``subscriptions``).
 - Asks with IDs: ``once`` (runs the handler or repeats its reply), ``replies`` (their stored form),
   ``fingerprint`` (recognizes a repeat), ``canonical`` (one encoding for equal values), ``digest`` (the hash of 0.7.0).

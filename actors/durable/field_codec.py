@@ -8,9 +8,10 @@ import msgspec
 
 from actors.codec import Codec
 from actors.durable.large.mapping import LargeDict
-from actors.durable.migrations.plain_data import list_extra_paths, merge_unknown_data
+from actors.durable.migrations.plain_data import list_extra_paths, mark_hidden_defaults, remove_marks
 from actors.durable.read_back import check_read_back, check_types
 from actors.durable.snapshot import EncodedFields
+from actors.durable.unknown_data import ItemReplaced, UnknownData
 from actors.encoding.custom_types import SCALAR_TYPES
 from actors.encoding.difference import list_placed_classes
 from actors.encoding.records import add_omitted_defaults, store_class_defaults
@@ -29,7 +30,10 @@ class FieldCodec:
         self.types = {name: codec.get_typed_codec(annotation, f"{owner}.{name}") for name, annotation in types.items()}
         self._stored: EncodedFields = {}  # the stored form of each field, also of those that the class does not know
         self._checked: EncodedFields = {}  # the encoding of the value that each stored form is known to decode to
-        self._hidden: dict[str, tuple[bytes, bytes]] = {}  # the written and the known form, at the start
+        self._hidden: EncodedFields = {}  # the written form at the start, if it lacks defaults of other classes
+        self._marked: EncodedFields = {}  # the plain stored form with marks at those defaults
+        self._has_marks = False  # whether any unknown data has had such marks
+        self.unknown = UnknownData(codec)
         self._examined: dict[str, Any] = {}  # the object that each field held when it was loaded or last checked
         self._safe_classes: dict[str, set[Any]] = {}  # by field, the placed classes that have passed a check
         self._all_types = dict(self.types)  # also of the fields that ``detach`` has removed from ``types``
@@ -57,19 +61,36 @@ class FieldCodec:
         ``written`` is ``stored`` without the defaults of earlier starts.
         """
         self._stored = dict(stored)
+        for name in self.types:  # An earlier call may have restored another form of the state.
+            self._hidden.pop(name, None)
+            self._marked.pop(name, None)
         has_new_values = not self.types.keys() <= stored.keys()
         for name in self.types.keys() & stored.keys():
             value = self.decode_value(name, stored[name])
             setattr(self._actor, name, value)
             body = self._checked[name] = self.types[name].encode_wrapped(value)
+            if stored[name] != written.get(name):
+                self._mark_hidden_defaults(name, written.get(name) or body)
+            if stored[name] != body:
+                self.follow_unknown_data(value, self._marked.get(name, stored[name]), body)
             if self._has_new_defaults(name, value, body, stored[name]):
                 with suppress(Unpackable):
-                    self._stored[name] = self.prepare_value(name, value, body, self.get_versions(name))
+                    self._prepare_field(name, value, body)
                     has_new_values = True
         for name, body in stored.items():
             if body != written.get(name) and self._stored[name] != self._checked.get(name):
-                self._hidden[name] = written.get(name, b""), self._checked.get(name, b"")
+                self._hidden[name] = written.get(name, b"")
         return has_new_values
+
+    def _mark_hidden_defaults(self, name: str, written: bytes) -> None:
+        stored, known = map(self._codec.decode_value, self.get_versions(name))
+        mark_hidden_defaults(stored, self._codec.decode_value(written), known)
+        self._marked[name], self._has_marks = self._codec.encode_raw(stored), True
+
+    def follow_unknown_data(self, value: Any, stored: bytes, known: bytes) -> None:
+        """Remember which parts of ``value``, which was just decoded from ``stored``, have unknown data."""
+        if type(value) not in SCALAR_TYPES and list_extra_paths(self._codec, stored, known, ""):
+            self.unknown.merge(value, stored, known, known)
 
     def _has_new_defaults(self, name: str, value: Any, body: bytes, stored: bytes) -> bool:
         if self.types[name].declared.has_omitted_defaults:
@@ -96,10 +117,10 @@ class FieldCodec:
     def detach(self, name: str, stand_in: bytes) -> None:
         """Leave a field to the caller. From now on it counts as unknown to the class, and as stored as ``stand_in``."""
         if name in self._hidden and (written := self.hide_undeclared_defaults().get(name)) is not None:
-            self._hidden[name] = written, b""
+            self._hidden[name] = written
         else:
             self.reveal_defaults(name)
-        for table in (self.types, self._checked, self._examined):
+        for table in (self.types, self._checked, self._examined, self._marked):
             table.pop(name, None)
         self._stored[name] = stand_in
 
@@ -127,7 +148,7 @@ class FieldCodec:
         """The stored form of the current ``fields``. Raises ``Unpackable`` if a value would not be read back equal."""
         for name, body in fields.items():
             if body != self._checked.get(name):
-                self._stored[name] = self.prepare_value(name, self._read(name), body, self.get_versions(name))
+                self._prepare_field(name, self._read(name), body)
                 self._checked[name], self._examined[name] = body, getattr(self._actor, name)
         return self._stored
 
@@ -162,28 +183,42 @@ class FieldCodec:
         """The stored form of a field as of the last ``prepare``, and the part of it that the class knows."""
         return self._stored.get(name, b""), self._checked.get(name, b"")
 
+    def _prepare_field(self, name: str, value: Any, body: bytes) -> None:
+        stored, known = self.get_versions(name)
+        self._stored[name], marked = self._prepare_forms(name, value, body, (self._marked.get(name, stored), known))
+        if name in self._marked:
+            self._marked[name] = marked
+
     def prepare_value(self, name: str, value: Any, body: bytes, earlier: tuple[bytes, bytes] | None) -> bytes:
         """The stored form of a value, with the unknown data of its ``earlier`` versions. Raises ``Unpackable``."""
-        typed = self._all_types[name]
+        return self._prepare_forms(name, value, body, earlier or (b"", b""))[0]
+
+    def _prepare_forms(self, name: str, value: Any, body: bytes, earlier: tuple[bytes, bytes]) -> tuple[bytes, bytes]:
+        """The stored form, and the plain form with the marks of hidden defaults."""
+        typed, marked = self._all_types[name], body
         try:
             check_read_back(self._codec, typed, value, *unwrap(body))
-        except ValueError as error:
+            if type(value) not in SCALAR_TYPES and (earlier[0] != earlier[1] or self.unknown.origins):
+                marked = self.unknown.merge(value, *earlier, body)
+        except (ValueError, ItemReplaced) as error:
             raise Unpackable(type(self._actor).__qualname__, name, str(error)) from error
-        if earlier is not None and earlier[0] != earlier[1]:
-            body = keep_unknown_data(self._codec, typed, value, (*earlier, body))
-        return self._add_omitted_defaults(name, value, body) if typed.declared.has_omitted_defaults else body
+        if marked is not body:
+            merged = self._remove_marks(marked, with_defaults=False) if self._has_marks else marked
+            if (accepted := _add_supplement(self._codec, typed, value, merged, body)) is None:
+                marked = body
+            else:
+                body = accepted
+        return self._add_omitted_defaults(name, value, body) if typed.declared.has_omitted_defaults else body, marked
+
+    def _remove_marks(self, marked: bytes, *, with_defaults: bool) -> bytes:
+        return self._codec.encode_raw(remove_marks(self._codec.decode_value(marked), with_defaults=with_defaults))
 
     def hide_undeclared_defaults(self) -> EncodedFields:
         """``Notes.written`` for a change of the prepared fields: only the defaults of other classes stay hidden."""
-        fields = {}
-        for name, (written, known) in self._hidden.items():
-            if name not in self.types:
-                fields[name] = written
-                continue
-            with suppress(ValueError, TypeError):
-                merged = merge_unknown_data(self._codec, written or known, known, self._checked[name])
-                if not list_extra_paths(self._codec, merged, self._stored[name], name):
-                    fields[name] = merged
+        fields = {
+            name: self._remove_marks(self._marked[name], with_defaults=True) if name in self.types else written
+            for name, written in self._hidden.items()
+        }
         return {name: body for name, body in fields.items() if body != unwrap(self._stored[name])[0]}
 
     def _add_omitted_defaults(self, name: str, value: Any, body: bytes) -> bytes:
@@ -209,11 +244,15 @@ def decode_named(name: str, typed: TypedCodec, parts: tuple[bytes, bytes]) -> An
     return value
 
 
-def keep_unknown_data(codec: Codec, typed: TypedCodec, value: Any, versions: tuple[bytes, bytes, bytes]) -> bytes:
-    """Apply ``merge_unknown_data`` to the stored, known and current form of ``value``, if it then reads back equal."""
+def keep_unknown_data(codec: Codec, typed: TypedCodec, value: Any, stored: bytes, known: bytes) -> bytes:
+    """``known``, the encoding of ``value``, with the unknown data of ``stored``, if it then reads back equal."""
+    return _add_supplement(codec, typed, value, UnknownData(codec).merge(value, stored, known, known), known) or known
+
+
+def _add_supplement(codec: Codec, typed: TypedCodec, value: Any, merged: bytes, body: bytes) -> bytes | None:
+    """``merged`` with the supplement of ``body``. None unless it is read back as ``value``."""
     with suppress(ValueError, TypeError):
-        merged = merge_unknown_data(codec, *versions)
-        supplement = update_checksums(codec.formats, merged, unwrap(versions[2])[1])
+        supplement = update_checksums(codec.formats, merged, unwrap(body)[1])
         check_read_back(codec, typed, value, merged, supplement)
         return wrap(merged, supplement)
-    return versions[2]
+    return None

@@ -10,6 +10,9 @@ import msgspec
 
 from actors.encoding.custom_types import SCALAR_TYPES, find_registered_base, is_pydantic_model, list_record_fields
 
+WHOLE: Any = object()
+"""The key of a member that has the whole data of its value, as the root of a ``RootModel`` does."""
+
 
 def store_class_defaults(value: Any) -> None:
     """Give each dataclass in ``value`` the defaults that it reads from its class, because msgspec omits those."""
@@ -61,33 +64,40 @@ def pair_records(value: Any, data: Any, path: str, *, has_every_model: bool = Fa
 
     With ``has_every_model``, the conversions of models do not matter.
     """
+    has_fields, members = split_value(value, data, has_every_model=has_every_model)
+    if has_fields:
+        yield path, value, data
+    for member, key, step in members:
+        part = data if key is WHOLE else data[key]
+        yield from pair_records(member, part, path + step, has_every_model=has_every_model)
+
+
+def split_value(value: Any, data: Any, *, has_every_model: bool = False) -> tuple[bool, list[tuple[Any, Any, str]]]:
+    """Whether ``pair_records`` yields ``value``, and each member with its key in ``data`` and its path."""
     if not isinstance(data, dict | list) or find_registered_base(type(value)) is not None:
-        return
-    members: list[tuple[str, Any, Any]] = []
+        return False, []
     if is_pydantic_model(type(value)):
         from actors.encoding.pydantic_models import list_unconverted_fields  # pydantic is optional
 
         names = list(type(value).model_fields) if has_every_model else list_unconverted_fields(type(value))
         if names is not None and value.__pydantic_root_model__:
-            members = [("", getattr(value, name), data) for name in names]
-        elif names is not None and isinstance(data, dict):
-            yield path, value, data
-            members = [(f".{name}", getattr(value, name, None), data.get(name)) for name in names]
+            return False, [(getattr(value, name), WHOLE, "") for name in names]
+        if names is not None and isinstance(data, dict):
+            return True, [(getattr(value, name, None), name, f".{name}") for name in names if name in data]
     elif _list_fields(type(value)) is not None:
-        yield path, value, data
         keys = _map_keys_to_names(value)
-        parts = data if isinstance(data, dict) else dict(zip(keys, data[_has_tag(value) :], strict=False))
-        members = [(f".{key}", getattr(value, name, None), parts.get(key)) for key, name in keys.items()]
+        if isinstance(data, dict):
+            return True, [(getattr(value, name, None), key, f".{key}") for key, name in keys.items() if key in data]
+        positions = zip(range(_has_tag(value), len(data)), keys.items(), strict=False)
+        return True, [(getattr(value, name, None), position, f".{key}") for position, (key, name) in positions]
     elif isinstance(value, dict) and isinstance(data, dict):
         if value.keys() <= data.keys():
-            yield path, value, data
-            members = [(f".{key}", item, data[key]) for key, item in value.items()]
-        elif len(value) == len(data):  # The keys were converted, for example to UUIDs.
-            members = [(f".{key}", item, data[key]) for key, item in zip(data, value.values(), strict=True)]
+            return True, [(item, key, f".{key}") for key, item in value.items()]
+        if len(value) == len(data):  # The keys were converted, for example to UUIDs.
+            return False, [(item, key, f".{key}") for key, item in zip(data, value.values(), strict=True)]
     elif isinstance(data, list) and _has_comparable_items(value):
-        members = [("[]", item, part) for item, part in zip(value, data, strict=False)]
-    for step, member, part in members:
-        yield from pair_records(member, part, path + step, has_every_model=has_every_model)
+        return False, [(item, position, "[]") for position, item in zip(range(len(data)), value, strict=False)]
+    return False, []
 
 
 def _has_comparable_items(value: Any) -> bool:

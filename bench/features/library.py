@@ -4,15 +4,19 @@ It also runs with other checkouts, so it uses only public names. ``bench.actors`
 """
 
 import asyncio
+import contextlib
+import io
 import json
 import random
 import sys
 import tempfile
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
+from datetime import datetime
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
+from zoneinfo import ZoneInfo
 
 import msgspec
 
@@ -50,6 +54,14 @@ class Note(Tell):
     entries: tuple[Entry, ...] = ()
 
 
+class Document(Tell):
+    body: dict[str, Any]
+
+
+class Times(Tell):
+    times: list[datetime]
+
+
 class Spread(Ask[None]):
     size: int
     receivers: int
@@ -80,6 +92,25 @@ class EventLedger(Ledger):
 
     def apply(self, event: Entry) -> None:
         self.entries[event.amount].amount += 1
+
+
+class Remark(Entry):
+    text: str = "from a newer class"
+
+
+class Statement(Actor):
+    entries: Durable[list[Entry]]
+
+    async def receive(self, message: Write) -> int:
+        self.entries[message.key].amount += 1
+        return 0
+
+
+class NewerStatement(Actor):
+    entries: Durable[list[Remark]]
+
+    async def receive(self, message: Fill) -> None:
+        self.entries = [Remark(f"account-{key}", key) for key in range(message.size)]
 
 
 class Counter(Actor):
@@ -119,7 +150,7 @@ class Worker(Actor):
     async def start(self) -> None:
         self.context.join("workers")
 
-    async def receive(self, message: Read | Note | Count) -> int | AsyncIterator[int] | None:
+    async def receive(self, message: Read | Note | Document | Times | Count) -> int | AsyncIterator[int] | None:
         if isinstance(message, Count):
             return self.count(message.end)
         return message.key if isinstance(message, Read) else None
@@ -152,9 +183,52 @@ async def prepare_state(cls: type[Actor], message: type[Read | Write], system: S
     return lambda key: actor.ask(message(key), TIMEOUT_SECONDS)
 
 
+def define_large_ledger() -> type[Actor]:
+    return type("LargeLedger", (Ledger,), {"__annotations__": {"entries": Durable[actors.LargeDict[int, Entry]]}})
+
+
 async def prepare_large_dict(message: type[Read | Write], system: System, size: int) -> Operation:
-    annotations = {"entries": Durable[actors.LargeDict[int, Entry]]}
-    return await prepare_state(type("LargeLedger", (Ledger,), {"__annotations__": annotations}), message, system, size)
+    return await prepare_state(define_large_ledger(), message, system, size)
+
+
+async def prepare_large_starts(system: System, size: int) -> Operation:
+    async def restart_and_write(key: int) -> None:
+        await system.stop_actor(system.ref("state"))
+        await system.spawn(cls, name="state")
+        await write(key)
+
+    cls = define_large_ledger()
+    write = await prepare_state(cls, Write, system, size)
+    await write(0)
+    return restart_and_write
+
+
+async def prepare_older_class(system: System, size: int) -> Operation:
+    write = await prepare_state(NewerStatement, Write, system, size)
+    await system.stop_actor(system.ref("state"))
+    await system.spawn(Statement, name="state")
+    return write
+
+
+async def prepare_command(command: str, system: System, size: int) -> Operation:
+    """``python -m actors`` on a store with ``size`` keys, without the start of Python."""
+    from actors.admin.cli import main
+
+    def run_command(key: int) -> None:
+        with contextlib.redirect_stdout(io.TextIOWrapper(io.BytesIO())):
+            if command == "import":
+                arguments = [f"{folder.name}/{next(numbers)}.db", f"{folder.name}/export"]
+            else:
+                arguments = [f"{folder.name}/copy.db", *[f"counters/{key}"] * (command == "show")]
+            if main([command, *arguments]):
+                raise RuntimeError(f"{command} has failed")
+
+    folder, numbers = tempfile.TemporaryDirectory(prefix="podium-bench-"), count()
+    await prepare_keys(system, size)
+    await system.back_up(f"{folder.name}/copy.db")
+    with open(f"{folder.name}/export", "w") as file, contextlib.redirect_stdout(file):  # noqa: ASYNC230
+        await asyncio.to_thread(main, ["export", f"{folder.name}/copy.db"])
+    return lambda key: asyncio.to_thread(run_command, key)
 
 
 async def prepare_ids(system: System, size: int) -> Operation:
@@ -186,9 +260,21 @@ async def prepare_asks(cls: type[Actor], system: System, size: int) -> Operation
     return lambda key: refs[key].ask(Read(key))
 
 
-async def prepare_tells(system: System, size: int) -> Operation:
-    worker, note = await system.spawn(Worker), Note(tuple(Entry(f"account-{key}", key) for key in range(size)))
-    return lambda key: run_in_order(worker.tell(note), worker.ask(Read(key)))
+def build_note(size: int) -> Note:
+    return Note(tuple(Entry(f"account-{key}", key) for key in range(size)))
+
+
+def build_document(size: int) -> Document:
+    return Document({"entries": [{"account": f"account-{key}", "amount": key} for key in range(size)]})
+
+
+def build_times(size: int) -> Times:
+    return Times([datetime.fromtimestamp(3600 * key, ZoneInfo("Europe/Paris")) for key in range(size)])
+
+
+async def prepare_tells(build: Callable[[int], Any], system: System, size: int) -> Operation:
+    worker, message = await system.spawn(Worker), build(size)
+    return lambda key: run_in_order(worker.tell(message), worker.ask(Read(key)))
 
 
 async def prepare_spawns(system: System, size: int) -> Operation:
@@ -285,13 +371,17 @@ ACTOR_FEATURES = {
     "LargeDict: as many writes as entries, with a snapshot": Feature(
         partial(prepare_large_dict, Write), 100_000, "structs", "LargeDict", runs_size_times=True
     ),
+    "LargeDict: start and write": Feature(prepare_large_starts, 100_000, "structs", "LargeDict"),
+    "list: write by an older class": Feature(prepare_older_class, 10_000, "structs"),
     "ask with an ID": Feature(prepare_ids, 10_000, "replies"),
     "post to one key": Feature(partial(prepare_posts, 1), 4000, "messages", "Returned"),
     "post to a key each": Feature(partial(prepare_posts, 4000), 4000, "messages", "Returned"),
     "remind": Feature(partial(prepare_state, Counter, Read), 1000, "reminders"),
     "Keyed: write": Feature(prepare_keys, 3000, "keys"),
     "ask": Feature(partial(prepare_asks, Worker), 10_000, "actors"),
-    "tell": Feature(prepare_tells, 100_000, "structs"),
+    "tell": Feature(partial(prepare_tells, build_note), 100_000, "structs"),
+    "tell, untyped": Feature(partial(prepare_tells, build_document), 100_000, "dicts"),
+    "tell, with time zones": Feature(partial(prepare_tells, build_times), 10_000, "times"),
     "spawn and stop": Feature(prepare_spawns, 10_000, "actors"),
     "StateMachine: transition": Feature(partial(prepare_asks, Switch), 10_000, "actors"),
     "Router: RoundRobin": Feature(partial(prepare_router, actors.RoundRobin), 1000, "members"),
@@ -303,6 +393,10 @@ ACTOR_FEATURES = {
     "Pool: ask": Feature(prepare_pool, 1000, "workers"),
     "Jobs: submit and result": Feature(prepare_jobs, 1000, "finished jobs"),
     "BlockingPool: run": Feature(prepare_blocking, 100_000, "numbers"),
+    **{
+        f"python -m actors {command}": Feature(partial(prepare_command, command), 3000, "keys", "Returned")
+        for command in ("list", "show", "export", "import")
+    },
 }
 CLUSTER_FEATURES: dict[str, Callable[[Cluster], Awaitable[object]]] = {
     "Cluster: get": lambda cluster: cluster.get("deployment/web-0"),

@@ -36,9 +36,19 @@ class EntryCodec:
         self._name = name
         self._path = path
         self._keep_lease = keep_lease  # A handler may go through all entries without a pause.
+        self.is_exposed = partial(is_exposed, followed=fields.unknown.origins)
 
     def decode(self, key: Any, entry: Entry) -> Any:
         """Raises ``StateUnreadable``, which no caller takes for a missing key, whatever a validator has raised."""
+        value = self._decode(key, entry)
+        with suppress(Unpackable):  # The save reports it.
+            stored, known = entry.encode(), self._encode(key, value)
+            entry.known = b"" if known == stored else known
+            if entry.known:
+                self._fields.follow_unknown_data({key: value}, _align_key(stored, known), known)
+        return value
+
+    def _decode(self, key: Any, entry: Entry) -> Any:
         self._keep_lease()
         try:
             (value,) = self._fields.decode_value(self._name, entry.encode()).values()
@@ -55,11 +65,11 @@ class EntryCodec:
             stored = entry.encode()
             if entry.known is None:
                 with suppress(StateUnreadable):  # The application has replaced an entry that it cannot read.
-                    known = body if body == stored else self._encode(key, self.decode(key, entry))
+                    known = body if body == stored else self._encode(key, self._decode(key, entry))
                     entry.known = b"" if known == stored else known
             earlier = None if entry.known is None else (stored, entry.known or stored)
-        if earlier is not None and earlier[0] != earlier[1]:  # The class may encode the key in another way.
-            earlier = replace(split_entry(earlier[0]), key=split_entry(body).key).encode(), earlier[1]
+        if earlier is not None and earlier[0] != earlier[1]:
+            earlier = _align_key(earlier[0], body), earlier[1]
         is_unchanged = earlier is not None and body == earlier[1]
         if is_assigned or not is_unchanged:
             stored = self._fields.prepare_value(self._name, {key: value}, body, earlier)
@@ -70,6 +80,11 @@ class EntryCodec:
 
     def _encode(self, key: Any, value: Any) -> bytes:
         return self._fields.encode_value(self._name, {key: value})
+
+
+def _align_key(stored: bytes, body: bytes) -> bytes:
+    """The class may encode the key of an entry in another way than it is stored."""
+    return replace(split_entry(stored), key=split_entry(body).key).encode()
 
 
 class LargeField:
@@ -98,7 +113,9 @@ class LargeField:
     def adopt_stored(self, *, is_unused: bool) -> None:
         """Follow the actor's value, which the entries describe. With ``is_unused``, nothing else refers to a part."""
         mapping = self._require_mapping()
-        self._follow(mapping, [] if is_unused else list(filter(partial(is_exposed, mapping._data), mapping._data)))
+        self._follow(
+            mapping, [] if is_unused else list(filter(partial(self._codec.is_exposed, mapping._data), mapping._data))
+        )
 
     def _require_mapping(self) -> LargeDict[Any, Any]:
         mapping = getattr(self._actor, self._name)
@@ -170,7 +187,7 @@ class LargeField:
                 self._entries[key] = self._unsaved[key] = new
                 self._needs_rewrite |= old is not _MISSING and new.key != old.key  # An event could not name it.
             del watched[key]
-            if is_exposed(data, key):
+            if self._codec.is_exposed(data, key):
                 self._kept[key] = False
         if not watched:
             watched.clear()  # A dict does not shrink by itself, and would be slow to iterate.

@@ -6,7 +6,7 @@ Such a reference shows in the reference count of that part.
 
 import sys
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from gc import get_referents
 from typing import Any
 from weakref import getweakrefcount
@@ -14,19 +14,22 @@ from weakref import getweakrefcount
 from actors.encoding.custom_types import SCALAR_TYPES, find_registered_base, is_pydantic_model, list_record_fields
 
 
-def is_exposed(container: dict[Any, Any], key: Any) -> bool:
-    """Whether anything besides ``container`` leads to a mutable part of its value at ``key``."""
+def is_exposed(container: dict[Any, Any], key: Any, followed: Container[int]) -> bool:
+    """Whether anything besides ``container`` leads to a mutable part of its value at ``key``.
+
+    The library itself has one reference to each object whose ID is in ``followed``.
+    """
     parts = [(container[key], False)]
     while parts:
-        has_other_owner = _count_references(parts[-1]) > _UNSHARED
+        is_reachable = _count_references(parts[-1]) > _UNSHARED + (id(parts[-1][0]) in followed)
         part, has_shared_parent = parts.pop()
         if hasattr(part, "__dict__") and is_shared(part, "__dict__"):  # The application has kept ``vars(part)``.
             return True
         is_mutable, members = _describe(part)
-        has_other_owner |= has_shared_parent
-        if is_mutable and (has_other_owner or getweakrefcount(part)):
+        is_reachable |= has_shared_parent
+        if is_mutable and (is_reachable or getweakrefcount(part)):
             return True
-        parts += [(member, has_other_owner) for member in members if type(member) not in SCALAR_TYPES]
+        parts += [(member, is_reachable) for member in members if type(member) not in SCALAR_TYPES]
         del members
     return False
 
@@ -34,6 +37,11 @@ def is_exposed(container: dict[Any, Any], key: Any) -> bool:
 def is_shared(holder: Any, attribute: str) -> bool:
     """Whether anything else refers to the object in an attribute of ``holder``."""
     return _count_references((getattr(holder, attribute),)) > _UNSHARED
+
+
+def has_other_owner(box: tuple[Any, ...]) -> bool:
+    """Whether more than one reference besides ``box`` leads to its first item."""
+    return _count_references(box) > _UNSHARED
 
 
 def _count_references(box: tuple[Any, ...]) -> int:

@@ -130,7 +130,7 @@ class Conversion:
         value = decode_named(name, typed, (plain, supplement))
         listed = self._unlisted.absorb(typed, value, plain)
         known = typed.encode_wrapped(value)
-        return keep_unknown_data(self._codec, typed, value, (listed, known, known))
+        return keep_unknown_data(self._codec, typed, value, listed, known)
 
     # Mistyped names
 

@@ -124,7 +124,7 @@ class Loader:
             raise
         known = typed.encode_wrapped(value)
         if list_extra_paths(self._codec, unwrap(known)[0], plain, event.name):
-            body = keep_unknown_data(self._codec, typed, value, (plain, known, known))
+            body = keep_unknown_data(self._codec, typed, value, plain, known)
             event = Event(event.name, body, event.written or plain)
         self._actor.apply(value)
         return event

@@ -1,10 +1,15 @@
-"""Compares and merges versions of a stored value, decoded without its type."""
+"""Compares and marks the versions of a stored value, decoded without its type."""
 
+from collections import defaultdict
 from collections.abc import Iterator
+from itertools import islice, zip_longest
 from typing import Any
 
 from actors.codec import Codec
-from actors.encoding.supplement import CLASS_KEY, UNSET_KEY
+from actors.encoding.supplement import CLASS_KEY
+
+HIDDEN_KEY = "//hidden"
+"""Lists the keys of a map that are hidden defaults of another class. It exists only in memory."""
 
 
 def is_library_key(key: object) -> bool:
@@ -54,23 +59,63 @@ def _walk_extra_paths(value: Any, other: Any, path: str) -> Iterator[str]:
             yield f"{path}[{len(other)}]"
 
 
-def merge_unknown_data(codec: Codec, stored: bytes, known: bytes, current: bytes) -> bytes:
-    """Add to ``current`` the nested fields of ``stored`` that were dropped when it was decoded to ``known``.
+def has_written_extras(stored: Any, known: Any) -> bool:
+    """Whether ``stored`` has a nested field that ``known`` lacks, and that is no hidden default."""
+    return stored != known and any(_walk_extra_paths(remove_marks(stored, with_defaults=True), known, ""))
 
-    Returns a plain form. Raises ``ValueError`` if decoding has changed the length of a list.
+
+def mark_hidden_defaults(stored: Any, written: Any, known: Any) -> None:
+    """Add a ``HIDDEN_KEY`` to each map in ``stored`` that has keys which neither ``written`` nor ``known`` has."""
+    if isinstance(stored, dict):
+        written, known = (form if isinstance(form, dict) else {} for form in (written, known))
+        hidden = [key for key in stored if key not in written and key not in known]
+        for key in stored.keys() - hidden:
+            mark_hidden_defaults(stored[key], written.get(key), known.get(key))
+        if hidden:
+            stored[HIDDEN_KEY] = hidden
+    elif isinstance(stored, list):
+        written, known = (form if isinstance(form, list) else [] for form in (written, known))
+        for item, written_item, known_item in islice(zip_longest(stored, written, known), len(stored)):
+            mark_hidden_defaults(item, written_item, known_item)
+
+
+def remove_marks(data: Any, *, with_defaults: bool) -> Any:
+    """``data`` without each ``HIDDEN_KEY``, and ``with_defaults`` also without the keys that it lists."""
+    if isinstance(data, dict):
+        removed = (HIDDEN_KEY, *data.get(HIDDEN_KEY, ())) if with_defaults else (HIDDEN_KEY,)
+        return {
+            key: remove_marks(item, with_defaults=with_defaults) for key, item in data.items() if key not in removed
+        }
+    return [remove_marks(item, with_defaults=with_defaults) for item in data] if isinstance(data, list) else data
+
+
+def pair_by_content(stored: list[Any], known: list[Any]) -> tuple[list[Any], list[tuple[Any, Any]]]:
+    """The stored form of each item of ``known``, if decoding has changed their order or number, as that of a set does.
+
+    Also returns each further stored item that was decoded to one of ``known``, with that item.
     """
-    return codec.encode_raw(_merge(codec, *map(codec.decode_value, (stored, known, current))))
+    maps = [
+        item if isinstance(item, dict) else dict(enumerate(item)) if isinstance(item, list) else {0: item}
+        for item in (*stored, *known)
+    ]
+    keys = (
+        [key for key in maps[0] if all(isinstance(item.get(key), str | int | bytes) for item in maps)] if maps else []
+    )
+    signatures = [tuple(item[key] for key in keys) for item in maps]
+    candidates = defaultdict[Any, list[Any]](list)
+    for signature, item in zip(signatures, stored, strict=False):
+        candidates[signature].append(item)
+    paired, twins = [], list[tuple[Any, Any]]()
+    for signature, item in zip(signatures[len(stored) :], known, strict=True):
+        found = [candidate for candidate in candidates[signature] if _includes(candidate, item)]
+        paired.append(found[0] if found else item)
+        twins += [(twin, item) for twin in found[1:]]
+    return paired, twins
 
 
-def _merge(codec: Codec, stored: Any, known: Any, current: Any) -> Any:
-    if isinstance(stored, dict) and isinstance(known, dict) and isinstance(current, dict):
-        common = [key for key in current if key in stored and key in known and key != UNSET_KEY]
-        merged = current | {key: _merge(codec, stored[key], known[key], current[key]) for key in common}
-        return merged | {key: item for key, item in stored.items() if key not in known and key not in current}
-    if isinstance(stored, list) and isinstance(known, list) and isinstance(current, list):
-        originals: dict[bytes, list[Any]] = {}  # List items have no identity, so only unchanged items are matched.
-        for known_item, stored_item in zip(reversed(known), reversed(stored), strict=True):
-            originals.setdefault(codec.encode_raw(known_item), []).append(stored_item)
-        matches = ((item, originals.get(codec.encode_raw(item))) for item in current)
-        return [_merge(codec, found.pop(), item, item) if found else item for item, found in matches]
-    return current
+def _includes(stored: Any, known: Any) -> bool:
+    if isinstance(stored, dict) and isinstance(known, dict):
+        return all(_includes(stored[key], item) for key, item in known.items() if key in stored)
+    if isinstance(stored, list) and isinstance(known, list):
+        return all(any(_includes(candidate, item) for candidate in stored) for item in known)
+    return bool(stored == known)

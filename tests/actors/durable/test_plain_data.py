@@ -5,7 +5,8 @@ import pytest
 
 from actors import System
 from actors.durable.migrations.hidden_defaults import HiddenDefaults
-from actors.durable.migrations.plain_data import list_extra_paths, merge_unknown_data, walk_paths
+from actors.durable.migrations.plain_data import list_extra_paths, walk_paths
+from actors.durable.unknown_data import UnknownData
 
 encode = msgspec.msgpack.encode
 
@@ -44,7 +45,7 @@ def test_a_value_of_another_shape_has_no_extra_paths_but_a_longer_array_has(code
     ],
 )
 def test_unknown_data_never_overrides_a_change(codec, stored, known, current, merged):
-    assert merge_unknown_data(codec, *map(encode, (stored, known, current))) == encode(merged)
+    assert UnknownData(codec).merge(current, *map(encode, (stored, known, current))) == encode(merged)
 
 
 @pytest.mark.parametrize(
