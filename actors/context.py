@@ -23,7 +23,7 @@ from actors.errors import MailboxFull, StashFull
 from actors.exit import LINKED, NORMAL, Exit
 from actors.log import Log
 from actors.mailbox import Overflow, wait
-from actors.message import AskOf, Parcel, Progress, Tell, TellOf
+from actors.message import AskOf, Progress, Tell, TellOf
 from actors.ref import Ref
 from actors.statistics import Statistics
 from actors.supervision import ChildSpec, DynamicSupervisor, Keyed, Supervisor
@@ -181,7 +181,7 @@ class Context(Intercepted):
         """
         frame = self._require_current_frame("abandon")
         block = Abandonable()
-        if self._system.codec.find_message_type(frame) is not Parcel:
+        if not getattr(self._system.codec.find_message_type(frame), "_outlives_asker", False):
             block.abandoned = call_when_asker_leaves(self._cell, block.abandon)()
         return block
 

@@ -18,7 +18,7 @@ from actors.errors import UNHANDLED, UNSUPPORTED, Refused
 from actors.exit import Exit
 from actors.message import POST_MARK, STREAM_MARK, Postal, Release
 from actors.processes.placement import Placed
-from actors.supervision import DynamicSupervisor, Keyed, Supervisor
+from actors.supervision import ChildSpec, DynamicSupervisor, Keyed, Supervisor
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
@@ -69,12 +69,16 @@ def _attach_keys(cell: Cell, spec: Keyed) -> None:
     """With a store, keys with unfinished work start without a message."""
     system: Any = cell.system
     if system.journal is None:
-        KeyedRestartManager(cell, spec, None)
+        KeyedRestartManager(cell, spec)
         return
     from actors.durable.key_listing import has_stored_key
+    from actors.durable.posts.releases import answer_without_start
     from actors.durable.wakeups import wake_marked_keys
 
-    manager = KeyedRestartManager(cell, spec, partial(has_stored_key, cell))
+    is_placed = isinstance(spec.actor, ChildSpec) and spec.actor.nodes
+    manager = KeyedRestartManager(
+        cell, spec, partial(has_stored_key, cell), answer_without_start if is_placed else None
+    )
     waking = start_background(cell, wake_marked_keys(cell, manager.wake_key), "wake keys")
     if system._sharding is not None:
         system._sharding.announce_keyed(cell, waking)

@@ -2,7 +2,7 @@
 
 import weakref
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Generic, Protocol, Self, TypeVar, dataclass_transform
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, Protocol, Self, TypeVar, dataclass_transform
 
 import msgspec
 
@@ -167,6 +167,9 @@ class Parcel(Postal, wire_name="actors.message.Parcel"):
     body: bytes
     ticket: bytes
     is_forced: bool
+
+    _outlives_asker: ClassVar[bool] = True
+    """``Context.while_asked`` never cancels the handler."""
 
 
 class Release(Postal, wire_name="actors.message.Release"):

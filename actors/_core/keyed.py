@@ -9,18 +9,15 @@ from uuid import UUID
 import msgspec
 
 from actors._core import lifecycle
-from actors._core.asks import OK
 from actors._core.cell import Cell, State
 from actors._core.drain import count_handled_remotely, has_placed_actors, has_work_or_timers, walk_subtree
 from actors._core.extensions import Placement
 from actors._core.next_instance import NextInstanceWatch, Watches
 from actors._core.restart_manager import RestartManager
-from actors.call import PLAIN, read_call
 from actors.encoding.annotations import find_class, read_first_parameter
 from actors.errors import ActorError, KeyRefused, StartFailed, StateUnreadable
 from actors.exit import CRASHED, IDLE, MOVED, NORMAL, SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.log import log
-from actors.message import Release
 from actors.ref import key_of_name
 from actors.supervision import ChildSpec, Keyed, child, should_restart_after
 from actors.timer import IdleTimeout, Timer
@@ -35,9 +32,13 @@ MAX_LOGGED_PATH = 200
 
 
 class KeyedRestartManager(RestartManager):
-    """The children of a ``Keyed`` actor. ``is_stored`` tells whether a store has anything of the child with a name."""
+    """The children of a ``Keyed`` actor. ``is_stored`` tells whether a store has anything of the child with a name.
+
+    ``answer_without_start`` gets each child before its first start, and returns True if that start is needless.
+    """
 
     __slots__ = (
+        "_answer_without_start",
         "_idle_seconds",
         "_is_stored",
         "_key_type",
@@ -48,10 +49,17 @@ class KeyedRestartManager(RestartManager):
         "successors",
     )
 
-    def __init__(self, cell: Cell, keyed: Keyed, is_stored: Callable[[str], Awaitable[bool]] | None) -> None:
+    def __init__(
+        self,
+        cell: Cell,
+        keyed: Keyed,
+        is_stored: Callable[[str], Awaitable[bool]] | None = None,
+        answer_without_start: Callable[[Cell], Awaitable[bool]] | None = None,
+    ) -> None:
         super().__init__(cell, intensity=keyed.intensity)
         self.stops_in_order = False
         self._is_stored = is_stored
+        self._answer_without_start = answer_without_start
         self._idle_seconds = keyed.idle_seconds
         actor: Any = keyed.actor
         self._template = actor if isinstance(actor, ChildSpec) else child(actor)
@@ -153,7 +161,7 @@ class KeyedRestartManager(RestartManager):
     async def _start_first_instance(self, cell: Cell) -> None:
         """Start an instance for the queued messages. This does not count as a restart."""
         is_admitted = self._key_type is str or await self._admit_key(cell)
-        if is_admitted and self._template.nodes and await self._answer_needless_releases(cell):
+        if is_admitted and self._answer_without_start is not None and await self._answer_without_start(cell):
             is_admitted = False
         if not is_admitted or (self._placement is not None and not await self._find_host(self._placement, cell)):
             self._get_restart_state(cell).task = None
@@ -171,19 +179,6 @@ class KeyedRestartManager(RestartManager):
         else:
             self._get_restart_state(cell).task = None
             self._on_instance_started(cell)
-
-    async def _answer_needless_releases(self, cell: Cell) -> bool:
-        """Answer for an erased key that has only releases of channels, which must not bring its actor back.
-
-        A local actor sees these when it loads its state. A placed one gets them only after its ``start``.
-        """
-        with suppress(ActorError):  # The start deals with a failing store.
-            is_erased = self._is_stored and _has_only_releases(cell) and not await self._is_stored(cell.name)
-            if is_erased and _has_only_releases(cell):  # Other messages may have arrived meanwhile.
-                for frame in cell.box.drain():
-                    cell.system.asks.complete(read_call(frame[1])[0], OK, PLAIN)
-                return True
-        return False
 
     async def _find_host(self, placement: Placement, cell: Cell) -> bool:
         """Decide whether the actor runs here or on another node. Returns False if the actor is no longer needed."""
@@ -255,11 +250,6 @@ class KeyedRestartManager(RestartManager):
             return
         if self._idle_seconds is not None and cell.idle_timer is None and cell.state is State.RUNNING:
             cell.idle_timer = IdleTimeout(cell, self._idle_seconds, _end_if_idle)
-
-
-def _has_only_releases(cell: Cell) -> bool:
-    box, find_type = cell.box, cell.system.codec.find_message_type
-    return bool(box.normal) and not box.urgent and all(find_type(frame) is Release for frame in box.normal)
 
 
 def _end_if_idle(cell: Cell) -> Awaitable[None] | None:

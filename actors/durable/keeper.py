@@ -11,6 +11,7 @@ from actors._core.interceptors import Saver
 from actors.durable.fields import DurableFields
 from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.key import state_key
+from actors.durable.posts.releases import begins_with_release
 from actors.durable.reminders import POST_PREFIX, Reminders
 from actors.durable.snapshot import LEFTOVERS_PREFIX, TOMBSTONE
 from actors.durable.state import REPLY_EVENT_PREFIXES, ActorState
@@ -20,7 +21,6 @@ from actors.durable.wakeups import PREFIX, Wakeup, WakeupMark, parse_mark_key
 from actors.errors import StateUnreadable, StoreFailed, Unpackable
 from actors.exit import CRASHED, MOVED, NORMAL, SHUTDOWN, Exit, describe_error
 from actors.log import log
-from actors.message import Release, type_name
 from actors.supervision import Keyed
 
 if TYPE_CHECKING:
@@ -33,7 +33,6 @@ LISTING_SECONDS = 1.0
 """How long an erasure waits for the list of what else it deletes, in order to do so in the same commit."""
 TOMBSTONE_SECONDS = 20.0
 """After this time, a key whose erasure was interrupted is started to complete it."""
-RELEASE = type_name(Release)
 FINISH_SHARE = 0.1
 """The part of ``stop_seconds`` for which an actor that has ended itself still delivers its posted messages."""
 
@@ -111,7 +110,7 @@ class StateKeeper(Saver):
         if leftovers or stored.state == TOMBSTONE:
             await self._complete_interrupted_erasure(leftovers)
             stored = Stored()
-        if stored.state is None and not stored.events and self._has_only_release():
+        if stored.state is None and not stored.events and self._is_local_key() and begins_with_release(self._cell):
             self._is_erasing = True
         self._state.set_defaults()
         self._handling = True
@@ -316,13 +315,6 @@ class StateKeeper(Saver):
         self.reminders.restore(decode_leftovers(leftovers))
         self._require_outbox()
         self._write_change(self._build_erased_change() if self._is_erasing else self._state.collect_snapshot())
-
-    def _has_only_release(self) -> bool:
-        """Whether a key was started for the release of a channel, which must not bring an erased actor back."""
-        cell = self._cell
-        if cell.box.urgent or not cell.box.normal or not self._is_local_key():
-            return False
-        return cell.system.codec.resolve_route(next(iter(cell.box.normal))[0]).type_name == RELEASE
 
     def _is_local_key(self) -> bool:
         """The messages of a key in a worker process wait in the parent."""

@@ -10,5 +10,6 @@ A repeat may still be under way then. A receiver that does not know a channel th
 after the receiver had forgotten the channel. No step depends on a clock.
 
 Modules in reading order: ``records`` (the stored forms), ``outbox`` (what one instance has to send), ``courier``
-(delivers one channel), ``inbox`` (handles letters), ``returned`` (refusals and crashes on their way back).
+(delivers one channel), ``inbox`` (handles letters), ``returned`` (refusals and crashes on their way back),
+``releases`` (keeps a release from starting an erased key).
 """

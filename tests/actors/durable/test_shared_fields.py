@@ -62,7 +62,7 @@ async def test_what_a_reply_depends_on_is_stored_and_changes_without_an_await_st
         transfer = asyncio.create_task(bank.ask(Transfer(waits_between)))
         await asyncio.sleep(0.1)
         assert await bank.ask(Withdraw(30)) == paid
-        system.kill(bank)
+        system.kill("bank")
         with pytest.raises(Down):
             await transfer
         assert await bank.ask(Read()) == stored
