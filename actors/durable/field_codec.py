@@ -146,10 +146,12 @@ class FieldCodec:
 
     def prepare(self, fields: EncodedFields) -> EncodedFields:
         """The stored form of the current ``fields``. Raises ``Unpackable`` if a value would not be read back equal."""
-        for name, body in fields.items():
-            if body != self._checked.get(name):
-                self._prepare_field(name, self._read(name), body)
-                self._checked[name], self._examined[name] = body, getattr(self._actor, name)
+        changed = {name: body for name, body in fields.items() if body != self._checked.get(name)}
+        for name in changed:  # An earlier value would keep alive the items that ``unknown`` must see as gone.
+            self._examined.pop(name, None)
+        for name, body in changed.items():
+            self._prepare_field(name, self._read(name), body)
+            self._checked[name], self._examined[name] = body, getattr(self._actor, name)
         return self._stored
 
     def select_unchanged(self, fields: EncodedFields) -> EncodedFields:

@@ -79,13 +79,14 @@ class UnknownData:
         self.origins: dict[int, _Origin] = {}
         """By the ID of the object. Each has one reference to its object."""
         self._prune_at = MIN_PRUNED
+        self._is_pruned = False  # during the current call of ``merge``
 
     def merge(self, value: Any, stored: bytes, known: bytes, current: bytes) -> bytes:
         """The plain form of ``value`` with its unknown data. A new value has no ``stored`` or ``known`` form.
 
         Raises ``ItemReplaced``.
         """
-        decode = self._codec.decode_value
+        decode, self._is_pruned = self._codec.decode_value, False
         earlier = Form(decode(stored), decode(known)) if stored else _NEW
         data = decode(current)
         merged = self._merge(value, earlier, data, in_model=False)
@@ -93,11 +94,15 @@ class UnknownData:
         if isinstance(value, dict | list | tuple | set | frozenset) and not is_typed_dict:
             self.origins.pop(id(value), None)  # It would keep its items alive after the field has got another one.
         if len(self.origins) >= self._prune_at:
-            for key in list(reversed(self.origins)):
-                if not is_shared(self.origins[key], "value"):
-                    del self.origins[key]
-            self._prune_at = max(MIN_PRUNED, 2 * len(self.origins))
+            self._prune()
         return self._codec.encode_raw(merged)
+
+    def _prune(self) -> None:
+        """Forget the objects that only this table keeps alive, and then their members."""
+        while dropped := [key for key, origin in self.origins.items() if not is_shared(origin, "value")]:
+            for key in dropped:
+                del self.origins[key]
+        self._prune_at, self._is_pruned = max(MIN_PRUNED, 2 * len(self.origins)), True
 
     def _merge(self, value: Any, earlier: Form, current: Any, *, in_model: bool) -> Any:
         if not isinstance(current, dict | list):
@@ -107,7 +112,10 @@ class UnknownData:
         if (origin := self.origins.get(id(value))) is not None and origin.form is not _NEW:
             earlier = origin.form
         else:
-            gone = [form for form in self._list_sources(value, members, in_model) if self._forget_if_gone(form)]
+            sources = self._list_sources(value, members, in_model)
+            if earlier is _NEW and not self._is_pruned and not all(map(self._forget_if_gone, sources)):
+                self._prune()  # The table may have a list that the actor has dropped, with the original in it.
+            gone = list(filter(self._forget_if_gone, sources))
             earlier = gone[0] if earlier is _NEW and len(gone) == 1 else earlier
         if not (type(earlier.stored) is type(earlier.known) is type(current) and _is_like(value, current, earlier)):
             earlier = Form(type(current)(), type(current)())
@@ -137,7 +145,7 @@ class UnknownData:
 
     def _remember(self, value: Any, members: dict[Any, _Member], form: Form) -> None:
         known = self.origins.get(id(value))
-        self.origins[id(value)] = _Origin(value, form, known and known.owner)
+        self.origins[id(value)] = _Origin(value, form, None if known is None else known.owner)
         for member, data, is_own in members.values():
             if (origin := self.origins.get(id(member))) is not None:
                 origin.owner = form if is_own else None
@@ -230,11 +238,8 @@ def _is_like(value: Any, data: Any, earlier: Form) -> bool:
     tag_field = getattr(getattr(value, "__struct_config__", None), "tag_field", None)
     if isinstance(data, list):
         return tag_field is None or data[:1] == earlier.known[:1]
-    return all(
-        data[key] == earlier.known[key]
-        for key in (CLASS_KEY, tag_field)
-        if key and key in data and key in earlier.known
-    )
+    known: dict[Any, Any] = earlier.known
+    return all(data[key] == known[key] for key in (CLASS_KEY, tag_field) if key and key in data and key in known)
 
 
 def _iter_replacements(

@@ -253,6 +253,22 @@ async def test_an_item_keeps_its_fields_in_another_field(move):
     assert found == [{"first": New(*APPLE)}, [New(*PEAR)]]
 
 
+async def test_a_copy_in_another_list_keeps_its_fields_after_the_lists_were_rebuilt():
+    def rebuild(actor):
+        actor.value = {key: list(items) for key, items in actor.value.items()}
+
+    def move_copy(actor):
+        rebuild(actor)
+        actor.value["a"].append(replace_count(actor.value["b"][0], 5))
+        actor.value["b"] = []
+
+    store = MemoryStore()
+    await write_value(store, dict[str, list[New]], {"a": [New(*APPLE)], "b": [New(*PEAR)]}, {})
+    await change(store, dict[str, list[Old]], rebuild, move_copy, initial={})
+    expected = {"a": [New(*APPLE), New("pear", 5, "ripe")], "b": []}
+    assert await read_value(store, dict[str, list[New]], {}) == expected
+
+
 async def test_values_that_swap_their_keys_take_their_fields_along():
     def swap(actor):
         actor.value["a"], actor.value["b"] = actor.value["b"], actor.value["a"]

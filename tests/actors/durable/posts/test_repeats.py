@@ -44,7 +44,7 @@ async def test_a_late_release_leaves_the_record_of_a_later_message(office):
     """SEMANTICS 27.2"""
     desk = office.desks.of("b")
     ticket = (await desk.ask(Parcel("c", 2, 2, "", b"", b"", False))).data
-    parcel = Parcel("c", 2, 2, f"{__name__}.Note", office.system.codec.encode(Note("once")), ticket, False)
+    parcel = Parcel("c", 2, 2, f"{Note.__module__}.Note", office.system.codec.encode(Note("once")), ticket, False)
     for message in (parcel, Release("c", 1), parcel):
         assert await desk.ask(message) is None
     assert await office.read("b") == ["once"]
