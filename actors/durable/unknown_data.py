@@ -238,7 +238,7 @@ def _is_like(value: Any, data: Any, earlier: Form) -> bool:
     tag_field = getattr(getattr(value, "__struct_config__", None), "tag_field", None)
     if isinstance(data, list):
         return tag_field is None or data[:1] == earlier.known[:1]
-    known: dict[Any, Any] = earlier.known
+    known: Any = earlier.known
     return all(data[key] == known[key] for key in (CLASS_KEY, tag_field) if key and key in data and key in known)
 
 
