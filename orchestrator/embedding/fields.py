@@ -4,7 +4,7 @@ from typing import Any
 
 from yaml.representer import SafeRepresenter
 
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import EncodedObject, Object
 
 
 class Fields(dict[str, Any]):
@@ -44,25 +44,32 @@ def _build_missing_field_error(fields: Fields, name: str) -> AttributeError:
 def wrap_as_fields(value: Any) -> Any:
     """A copy of ``value`` in which every dict is a ``Fields``."""
     if isinstance(value, dict):
-        return Fields({name: wrap_as_fields(child) for name, child in value.items()})
+        fields = Fields(value)  # The garbage collector is faster if a parent is older than its children.
+        for name, child in value.items():
+            if type(child) is dict and not child:  # Half of a pod's dicts are the empty leaves of its managed fields.
+                fields[name] = Fields()
+            elif type(child) is not str:
+                fields[name] = wrap_as_fields(child)
+        return fields
     if isinstance(value, list):
         return [wrap_as_fields(child) for child in value]
     return value
 
 
-def wrap_object(obj: Object) -> Fields:
+def wrap_object(obj: Object | EncodedObject) -> Fields:
     """A copy of an object of the server that keeps ``obj`` as its original, so that ``apply`` can find the changes."""
-    wrapped: Fields = wrap_as_fields(obj)
+    wrapped: Fields = wrap_as_fields(obj.decode() if isinstance(obj, EncodedObject) else obj)
     set_original(wrapped, obj)
     return wrapped
 
 
 def get_original(obj: Object) -> Object | None:
     """The state of ``obj`` when it was last read or written back. None if ``obj`` is not the result of a verb."""
-    return vars(obj).get("_original") if isinstance(obj, Fields) else None
+    original = vars(obj).get("_original") if isinstance(obj, Fields) else None
+    return original.decode() if isinstance(original, EncodedObject) else original
 
 
-def set_original(obj: Fields, original: Object) -> None:
+def set_original(obj: Fields, original: Object | EncodedObject) -> None:
     vars(obj)["_original"] = original
 
 

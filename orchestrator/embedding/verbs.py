@@ -262,7 +262,7 @@ class ClusterVerbs:
         self._deletions.clear()
         scope, label_selector = choose_namespace(namespace, self.namespace), build_label_selector(selector, labels)
         listing = await self.client.list(kind, scope if kind.namespaced else None, labels=label_selector, fields=fields)
-        return [wrap_object(obj) for obj in listing.objects()]
+        return [wrap_object(item) for item in listing.items]
 
     async def delete(
         self, what: str, name: str = "", *, namespace: str = "", propagation: str = "", grace_seconds: int | None = None

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from actors import System
-from orchestrator.apimachinery.encoded import decode_parts
+from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.errors import StatusError, expired
 from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
@@ -78,9 +78,8 @@ async def watch_changes(system: System, client: Client, query: WatchQuery, revis
                     for event in events:
                         event_type = "DELETED" if event.deleted else "ADDED" if event.created else "MODIFIED"
                         metadata, status, rest = event.value.parts
-                        yield WatchEvent(
-                            event_type, wrap_object(decode_parts(metadata, status, rest, event.value.mod_revision))
-                        )
+                        encoded = EncodedObject(metadata, status, rest, event.value.mod_revision)
+                        yield WatchEvent(event_type, wrap_object(encoded))
                     await subscription.credit(1)
                 case OpenWatch() as postponed:
                     ref.tell_nowait(postponed)
