@@ -9,7 +9,8 @@ from pathlib import Path
 from shlex import join, quote
 
 from orchestrator.cli.commands import VERBS
-from orchestrator.daemon import datadir, named_clusters
+from orchestrator.cluster.host.directories import default_data_dir
+from orchestrator.daemon import named_clusters
 
 COMMANDS_WITH_NAME = ("up", "down", "status", "reset", "kubeconfig", "doctor")
 """The commands that take the name of a cluster as their argument. All other commands need ``--cluster``."""
@@ -53,7 +54,7 @@ def format_remedies(advice: str) -> str:
 
 def format_podium_command(arguments: str, data_dir: Path) -> str:
     """Format the ``podium`` command with ``arguments`` for the cluster in ``data_dir``."""
-    default = datadir.default_data_dir().expanduser().absolute()
+    default = default_data_dir().expanduser().absolute()
     directory = data_dir.expanduser().absolute()
     program = find_program()
     if name := named_clusters.get_cluster_name(directory):

@@ -1,6 +1,7 @@
 """The entry point of ``podium``: runs one command and prints its error, if any, as one line."""
 
 import argparse
+import atexit
 import contextlib
 import gc
 import importlib
@@ -8,6 +9,7 @@ import os
 import re
 import sys
 from collections.abc import Callable, Sequence
+from typing import NoReturn
 
 from orchestrator.cli.clusters.alternatives import suggest_instead_of_default
 from orchestrator.cli.clusters.doubt import check_default_cluster
@@ -23,7 +25,7 @@ from orchestrator.cli.commands import (
     list_actions,
 )
 from orchestrator.cli.errors import CommandError, NeedsKubectl, print_error
-from orchestrator.cli.parsing import parse_arguments
+from orchestrator.cli.parsing import CommandParser, parse_arguments
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.terminal.escaping import escape_line, restore_standard_streams, wrap_standard_streams
 
@@ -66,13 +68,29 @@ def _may_expect_value(command: Command, word: str) -> bool:
     """Whether ``word`` is an option without its value, and not a switch of ``command``."""
     if not word.startswith("-") or "=" in word or (len(word) > 2 and not word.startswith("--")):
         return False
-    parser = argparse.ArgumentParser()
+    parser = CommandParser()
     _add_arguments(command, parser)
     return not any(word in action.option_strings and action.nargs == 0 for action in list_actions(parser))
 
 
 def _add_arguments(command: Command, parser: argparse.ArgumentParser) -> None:
     importlib.import_module(f"orchestrator.cli.{command.module}").arguments(parser)
+
+
+def run_program() -> NoReturn:
+    """Run ``main`` as a process. A verb skips the teardown of modules, which takes 7% of a small command's time."""
+    code = main()
+    if _is_short_lived(split_command_line(sys.argv[1:])[0]):
+        atexit._run_exitfuncs()
+        for stream in filter(None, (sys.stdout, sys.stderr)):
+            with contextlib.suppress(OSError, ValueError):  # ``main`` has reported a failure of the output.
+                stream.flush()
+        os._exit(code)
+    sys.exit(code)
+
+
+def _is_short_lived(name: str) -> bool:
+    return name != "fork" and any(verb.name == name for verb in VERBS)  # A fork runs a cluster.
 
 
 @restore_standard_streams()
@@ -127,7 +145,7 @@ def _import_without_collection(name: str) -> None:
         importlib.import_module(f"orchestrator.cli.{command.module}")
         gc.freeze()
         gc.enable()
-        if command in VERBS and name != "fork":  # A fork runs a cluster.
+        if _is_short_lived(name):
             gc.set_threshold(VERB_GC_THRESHOLD)
 
 
@@ -152,7 +170,7 @@ def _run_command(name: str, argv: list[str]) -> int:
     if name in UNIX_COMMANDS and not hasattr(os, "geteuid"):
         raise CommandError(f"podium {name}: this command needs Linux or macOS; on Windows, run it in WSL 2", code=2)
     module = importlib.import_module(f"orchestrator.cli.{command.module}")
-    parser = argparse.ArgumentParser(prog=f"podium {name}", description=command.help, allow_abbrev=False)
+    parser = CommandParser(prog=f"podium {name}", description=command.help, allow_abbrev=False)
     module.arguments(parser)
     options = _parse_or_suggest_kubectl(name, parser, argv)
     options.command = name
@@ -212,4 +230,4 @@ def _get_jsonpath_error_class() -> type[ValueError]:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    run_program()

@@ -3,6 +3,7 @@
 import argparse
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from orchestrator.cli.commands import list_actions, list_subparsers
 from orchestrator.cli.errors import CommandError
@@ -12,6 +13,18 @@ BOOLEANS = {
     **dict.fromkeys(("false", "False", "FALSE", "f", "F", "0"), "false"),
 }
 """The spellings that Go accepts."""
+
+
+class _PlainFormatter(argparse.HelpFormatter):
+    def _set_color(self, *_: Any, **__: Any) -> None:
+        """Do not import the colour themes, which only printed help needs."""
+
+
+class CommandParser(argparse.ArgumentParser):
+    """Python 3.14 imports its colour themes to check a declaration, which takes a tenth of a small command's time."""
+
+    def _get_validation_formatter(self) -> argparse.HelpFormatter:
+        return _PlainFormatter(self.prog, width=80)
 
 
 def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argparse.Namespace:

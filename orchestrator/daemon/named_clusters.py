@@ -8,8 +8,8 @@ import hashlib
 import re
 from pathlib import Path
 
+from orchestrator.cluster.host.directories import default_data_dir
 from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY, KIND_NAME_FILE
-from orchestrator.daemon import datadir
 
 DEFAULT_NAME = "default"
 DEFAULT_CONTEXT = "podium"
@@ -24,7 +24,7 @@ def is_valid_name(name: str) -> bool:
 
 
 def get_data_dir(name: str) -> Path:
-    root = datadir.default_data_dir().expanduser().absolute()
+    root = default_data_dir().expanduser().absolute()
     return root if name == DEFAULT_NAME else root / CLUSTERS_DIRECTORY / name
 
 
@@ -71,11 +71,15 @@ def list_clusters() -> dict[str, Path]:
 
 def holds_cluster(data_dir: Path) -> bool:
     """Whether ``data_dir`` has the data of a cluster, or a daemon that is about to create the data."""
+    from orchestrator.daemon import datadir  # Most commands only need the names.
+
     has_data = datadir.inspect_data_dir(data_dir).kind is not datadir.DataDirKind.EMPTY
     return has_data or datadir.read_process_id(data_dir) is not None
 
 
 def list_other_data_dirs(data_dir: Path) -> list[Path]:
     """The data directories of this user's clusters and of their members, except ``data_dir``."""
+    from orchestrator.daemon import datadir
+
     contents = map(datadir.inspect_data_dir, list_clusters().values())
     return [folder for cluster in contents for folder in {cluster.path, *cluster.daemon_dirs} if folder != data_dir]

@@ -18,7 +18,7 @@ In reading order:
 - ``owners`` (advice that fits a pod's workload), ``surprises`` and ``facts`` (objects that work)
 - ``warning_events`` (causes that show in no status), ``freshness`` (whether a warning still applies)
 - ``traffic/`` (a connection to a pod, and the address for the user)
-- ``survey/`` (the diagnoses of all objects as one list), ``indexes`` (what these diagnoses share)
+- ``survey/`` (the diagnoses of all objects as one list), ``indexes`` and ``pod_summary`` (what these diagnoses share)
 - ``deletions/`` (objects that are being deleted or are gone)
 - ``history/`` and ``fields`` find the writes that led to the state, and ``report`` formats them
 """

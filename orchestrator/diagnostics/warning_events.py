@@ -11,7 +11,7 @@ from orchestrator.client.reporters import PROXY_START
 from orchestrator.diagnostics.freshness import get_event_host, is_abandoned
 from orchestrator.diagnostics.node import STATIC_POD_REASONS
 from orchestrator.diagnostics.refused_apply import explain_refusal_event
-from orchestrator.diagnostics.search import RootCause, Search, get_object, list_objects, list_views, to_view
+from orchestrator.diagnostics.search import RootCause, Search, get_object, list_objects, list_views
 from orchestrator.diagnostics.surprises import list_ingress_routes
 from orchestrator.diagnostics.text import (
     event_timestamp,
@@ -23,7 +23,7 @@ from orchestrator.diagnostics.text import (
     quote_event,
     to_clause,
 )
-from orchestrator.diagnostics.workloads.pods import list_selected
+from orchestrator.diagnostics.workloads.pods import format_selector
 from orchestrator.diagnostics.workloads.replicas import WORKLOAD_KINDS
 
 JUDGED_REASONS = frozenset(
@@ -94,7 +94,7 @@ def _list_chain_warnings(kind: Kind, obj: Object) -> Search[list[tuple[Kind, Obj
     elif kind == SERVICES and spec.get("selector"):
         pods = yield from list_views(PODS, namespace, labels=format_labels(spec["selector"]))
     elif kind in (*WORKLOAD_KINDS, JOBS):
-        pods = yield from list_selected(PODS, to_view(obj))
+        pods = yield from list_views(PODS, namespace, labels=format_selector(spec))
     for pod in [pod for pod in pods or () if not pod.deleting][:MAX_LISTED]:  # Replicas have the same warnings.
         found += [(PODS, pod.object, event) for event in (yield from list_warnings_by_uid(pod.namespace, pod.uid))]
     return found

@@ -192,16 +192,18 @@ class Graph:
 
 
 def _iter_references(member: Member) -> Iterator[Reference]:
-    subject, obj = member.subject, member.view.object
+    subject, view = member.subject, member.view
     if subject.kind == INGRESSES:
-        yield from iter_ingress_references(obj)
+        yield from iter_ingress_references(view.object)
     elif subject.kind in ROUTE_KINDS:
-        yield from iter_route_references(subject, obj)
+        yield from iter_route_references(subject, view.object)
     elif subject.kind == HORIZONTALPODAUTOSCALERS:
-        yield from iter_autoscaler_references(obj)
+        yield from iter_autoscaler_references(view.object)
     pods = [(pod.object, pod.deleting or _get_pod_state(pod) in ("failed", "succeeded")) for pod in member.pods]
     if subject.kind in WORKLOAD_KINDS:
-        is_finished = subject.kind == JOBS and (is_condition_true(obj, "Complete") or is_condition_true(obj, "Failed"))
+        is_finished = subject.kind == JOBS and any(
+            is_condition_true(view.object, end) for end in ("Complete", "Failed")
+        )
         pods.insert(0, (_build_template(member), is_finished))
     for pod, has_ended in pods:
         for reference in iter_pod_references(subject, pod):

@@ -4,7 +4,7 @@ import argparse
 from contextlib import suppress
 
 from orchestrator.cli.hints import COMMANDS_WITH_NAME
-from orchestrator.daemon import datadir, named_clusters
+from orchestrator.daemon import named_clusters
 
 SELECTING_OPTIONS = ("data_dir_argument", "kubeconfig", "endpoint", "config")
 """If one of these options is set, the user has not left the choice of the cluster to the default."""
@@ -42,6 +42,8 @@ def _suggest_named_clusters(command: str = "") -> str:
 
 
 def _find_state(name: str) -> str:
+    from orchestrator.daemon import datadir
+
     contents = datadir.inspect_data_dir(named_clusters.get_data_dir(name))
     if contents.kind is datadir.DataDirKind.CONTAINER:
         return "in a container"  # Only the engine knows whether it runs, and may be slow to say so.

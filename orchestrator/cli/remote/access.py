@@ -9,7 +9,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.client import kubeconfig
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig import ClusterAccess
-from orchestrator.daemon import datadir
+from orchestrator.cluster.host.directories import default_data_dir
 
 
 def load_access(path: str | None, context: str | None, environment: Mapping[str, str], home: Path) -> ClusterAccess:
@@ -31,7 +31,7 @@ def load_access(path: str | None, context: str | None, environment: Mapping[str,
 
 def find_implicit_kubeconfig(environment: Mapping[str, str], home: Path) -> Path | None:
     """The default cluster's kubeconfig, if a verb without options uses that file although kubectl would not."""
-    path = datadir.default_data_dir() / "kubeconfig"
+    path = default_data_dir() / "kubeconfig"
     return (
         path if not environment.get("KUBECONFIG") and not (home / ".kube/config").exists() and path.exists() else None
     )
@@ -51,4 +51,4 @@ def list_kubeconfig_candidates(path: str | None, environment: Mapping[str, str],
     files = kubeconfig.list_kubeconfig_paths(path, environment, home)
     if path or environment.get("KUBECONFIG") or files[0].exists():
         return files
-    return [datadir.default_data_dir() / "kubeconfig"]
+    return [default_data_dir() / "kubeconfig"]

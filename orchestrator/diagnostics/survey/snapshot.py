@@ -28,6 +28,7 @@ from orchestrator.diagnostics.text import WARNINGS_ONLY
 
 MAX_OBJECTS = 50_000
 """The most objects of one kind that a survey reads."""
+ALL_PODS = ReadAll(PODS)
 
 
 class KindIndex:
@@ -108,10 +109,10 @@ class Snapshot:
     def _answer(self, query: ReadQuery) -> Search[object]:
         if isinstance(query, DryRun):
             return (yield query)
-        if query == ReadAll(PODS) and self._evaluated_pods > MAX_EVALUATED:
+        if query == ALL_PODS and self._evaluated_pods > MAX_EVALUATED:
             return None  # Each run of the scheduler's filters reads all pods. Further diagnoses quote the scheduler.
         response = yield from self._read(query)
-        if query == ReadAll(PODS):
+        if query == ALL_PODS:
             self._evaluated_pods += len(response) if isinstance(response, list) else 0
         return response
 
@@ -121,6 +122,8 @@ class Snapshot:
         if isinstance(query, ObjectRead) and self._covers(query.kind, query.namespace):
             fields, index = getattr(query, "fields", ""), self.indexes.get(query.kind)
             if index is not None and not fields:
+                if isinstance(query, ReadObject):  # Decoded objects would stay, and make collections long.
+                    return _read_index(index, query)
                 if query not in self._responses:
                     self._responses[query] = _read_index(index, query)
                 return self._responses[query]

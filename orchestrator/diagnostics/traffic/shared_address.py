@@ -2,25 +2,17 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 
-import msgspec
-
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import PODS
 from orchestrator.client.view import View
+from orchestrator.diagnostics.pod_summary import summarize_pod
 from orchestrator.diagnostics.search import RootCause, Search, Subject, list_objects, to_view
 
 ADVICE = (
     "Delete one of these pods. If new pods share addresses too, give each machine its own range in its CNI "
     "configuration."
 )
-
-
-class _Address(msgspec.Struct, gc=False):
-    podIP: str = ""
-
-
-_decode_address = msgspec.msgpack.Decoder(_Address).decode
 
 
 def explain_shared_address(pod: Object) -> Search[RootCause | None]:
@@ -33,7 +25,7 @@ def explain_shared_address(pod: Object) -> Search[RootCause | None]:
 def find_shared_addresses(pods: Iterable[View]) -> Iterator[tuple[Sequence[Subject], RootCause]]:
     by_address: dict[str, list[View]] = {}
     for pod in pods:
-        if pod.encoded.status and (address := _decode_address(pod.encoded.status).podIP):
+        if address := summarize_pod(pod).podIP:
             by_address.setdefault(address, []).append(pod)
     for address, candidates in by_address.items():
         if len(candidates) > 1 and len(holders := [pod for pod in candidates if _get_own_address(pod)]) > 1:

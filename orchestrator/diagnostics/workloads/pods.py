@@ -2,8 +2,6 @@
 
 from collections.abc import Iterable, Sequence
 
-import msgspec
-
 from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
@@ -12,9 +10,9 @@ from orchestrator.client.kinds import (
     Kind,
 )
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.pods import ContainerStatus
 from orchestrator.diagnostics.containers import explain_restarts
 from orchestrator.diagnostics.pod import explain_pod
+from orchestrator.diagnostics.pod_summary import summarize_pod
 from orchestrator.diagnostics.search import (
     RootCause,
     Search,
@@ -33,20 +31,19 @@ INTENDED_FIELDS = ("paused", "suspend", "partition", "updateStrategy.type", "min
 """The endings of the fields by which a user holds back a controller on purpose."""
 
 
-class _RestartCounts(msgspec.Struct, gc=False):
-    containerStatuses: tuple[ContainerStatus, ...] = ()
-    initContainerStatuses: tuple[ContainerStatus, ...] = ()
-
-
-_decode_restart_counts = msgspec.msgpack.Decoder(_RestartCounts).decode
-
-
 def list_selected(kind: Kind, workload: View) -> Search[list[View] | None]:
     """The objects that the workload's selector matches; None if the user may not list them."""
-    selector = workload.spec.get("selector") or {}
+    return list_views(kind, workload.namespace, labels=workload.memoize(_format_own_selector))
+
+
+def _format_own_selector(workload: View) -> str:
+    return format_selector(workload.spec)
+
+
+def format_selector(spec: Object) -> str:
+    selector = spec.get("selector") or {}
     is_label_map = not selector.keys() & {"matchLabels", "matchExpressions"}  # as in a ReplicationController
-    labels = format_labels(selector) if is_label_map else str(from_label_selector(selector))
-    return (yield from list_views(kind, workload.namespace, labels=labels))
+    return format_labels(selector) if is_label_map else str(from_label_selector(selector))
 
 
 def filter_owned(views: Iterable[View], *owners: View) -> list[View]:
@@ -77,17 +74,12 @@ def explain_crashing_pods(pods: Sequence[View]) -> Search[RootCause | None]:
     """Explain a pod that is ready only between two crashes."""
     for pod in pods:
         if (
-            _has_restarted(pod)
+            summarize_pod(pod).has_restarted
             and not pod.deleting
             and (cause := (yield from explain_restarts(pod.object, min_restarts=2)))
         ):
             return prepend_path(f"pod/{pod.name}", cause)
     return None
-
-
-def _has_restarted(pod: View) -> bool:
-    counts = _decode_restart_counts(pod.encoded.status) if pod.encoded.status else _RestartCounts()
-    return any(status.restartCount for status in counts.containerStatuses + counts.initContainerStatuses)
 
 
 def explain_awaited_pod(reason: Reason, pods: Sequence[View]) -> Search[RootCause | None]:

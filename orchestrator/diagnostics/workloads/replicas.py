@@ -20,7 +20,6 @@ from orchestrator.client.kinds import (
 )
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.ownership import build_controller_reference
-from orchestrator.controllers.framework.pods import get_pod_info, is_pod_active
 from orchestrator.controllers.workloads import daemonset_plan, daemonset_pod, statefulset_plan, statefulset_pod
 from orchestrator.controllers.workloads.controller_revisions import plan_history
 from orchestrator.controllers.workloads.deployment_plan import plan_deployment
@@ -30,6 +29,7 @@ from orchestrator.controllers.workloads.template import pod_from_template
 from orchestrator.diagnostics.admission import explain_refusal
 from orchestrator.diagnostics.deletions.finalizers import explain_pending_deletion
 from orchestrator.diagnostics.other import explain_unknown, explain_unobserved
+from orchestrator.diagnostics.pod_summary import summarize_pod
 from orchestrator.diagnostics.search import (
     RootCause,
     Search,
@@ -89,7 +89,7 @@ def _evaluate_plan(kind: Kind, workload: View, pods: list[View] | None) -> Searc
 
 
 def _explain_missing_replica(kind: Kind, workload: View, pods: Sequence[View]) -> Search[RootCause | None]:
-    if sum(map(is_pod_active, pods)) >= workload.spec.get("replicas", 1):
+    if sum(not (pod.deleting or summarize_pod(pod).is_finished) for pod in pods) >= workload.spec.get("replicas", 1):
         return None
     template, reference = workload.spec.get("template") or {}, build_controller_reference(workload)
     manifest = pod_from_template(template, workload.namespace, reference, generate_name=f"{workload.name}-")
@@ -103,7 +103,7 @@ def _explain_deployment(deployment: View, pods: Sequence[View]) -> Search[RootCa
     name, replicasets = f"deployment/{deployment.name}", filter_owned(selected, deployment)
     new = find_new_replicaset(deployment, replicasets)
     old_pods = filter_owned(pods, *(view for view in replicasets if view is not new))
-    running_old_pods = [pod.object for pod in old_pods if not get_pod_info(pod).finished]
+    running_old_pods = [pod.object for pod in old_pods if not summarize_pod(pod).is_finished]
     planned = plan_deployment(
         deployment, replicasets, old_pods_run=bool(running_old_pods), now=(yield from read_time())
     )

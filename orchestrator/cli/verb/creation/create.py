@@ -20,7 +20,9 @@ GENERATORS = {**create_workloads.GENERATORS, **create_config.GENERATORS, **creat
 def arguments(parser: argparse.ArgumentParser) -> None:
     add_selection_arguments(parser, "-l -f")
     add_common_arguments(parser)
-    kinds = parser.add_subparsers(dest="what", metavar="KIND", help="create one object from arguments")
+    kinds = parser.add_subparsers(
+        prog=parser.prog, dest="what", metavar="KIND", help="create one object from arguments"
+    )
     for name, (declare, _) in GENERATORS.items():
         child = kinds.add_parser(name, allow_abbrev=False, aliases=ALIASES.get(name, ()), help=f"create one {name}")
         if declare:
