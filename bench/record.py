@@ -1,6 +1,7 @@
 """Measures tables of ``bench/README.md`` again: ``make bench-record ARGS="NAME..."``.
 
 A file in ``tables/`` has a benchmark's command, and its last output with the version, the machine and the load.
+If it has a list ``shown``, the page has only these among the rows of commands.
 """
 
 import argparse
@@ -18,6 +19,7 @@ from orchestrator.version import __version__
 PAGE = Path(__file__).with_name("README.md")
 TABLES = Path(__file__).with_name("tables")
 SECTION = re.compile(r"(<!-- tables/([\w-]+\.json) -->\n).*?(<!-- end -->)", re.DOTALL)
+COMMAND_ROW = re.compile(r"\| `([^`]+)` \|")
 MAX_IDLE_LOAD = 0.5
 IDLE_WAIT_SECONDS = 300
 """The load average of earlier work decays within this time."""
@@ -35,14 +37,14 @@ def wait_until_idle() -> float:
 
 def record_table(path: Path, load: float) -> None:
     """Run the command of a table, and replace its result if the command succeeds."""
-    command = json.loads(path.read_text())["command"]
+    table = json.loads(path.read_text())
+    command = table["command"]
     environment = {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     shell = ["bash", "-euo", "pipefail", "-c"]
     output = subprocess.check_output([*shell, command], cwd=PAGE.parents[1], env=os.environ | environment)
     model = re.search(r"model name\s*: (.+)", Path("/proc/cpuinfo").read_text())
     processor = model[1] if model else platform.machine()
-    table = {
-        "command": command,
+    table |= {
         "version": __version__,
         "machine": f"{os.cpu_count()} cores, {processor}, Python {platform.python_version()}",
         "load": f"{load:.1f}",
@@ -54,11 +56,18 @@ def record_table(path: Path, load: float) -> None:
 def render_table(path: Path) -> str:
     table = json.loads(path.read_text())
     command = f"```sh\n{table['command']}\n```\n\n"
-    output = "\n".join(table["output"])
+    output = "\n".join(line for line in table["output"] if _is_shown(line, table.get("shown")))
     if not re.search(r"^\| ?---", output, re.MULTILINE):
         output = f"```text\n{output}\n```"
     source = f"Podium {table['version']} · {table['machine']} · load average at the start: {table['load']}"
+    if "shown" in table:
+        source += f" · [all commands](tables/{path.name})"
     return f"{command}{output}\n\n*{source}*\n"
+
+
+def _is_shown(line: str, shown: list[str] | None) -> bool:
+    row = COMMAND_ROW.match(line)
+    return shown is None or row is None or row[1] in shown
 
 
 def render_page() -> str:

@@ -17,7 +17,7 @@ from collections.abc import Iterator, Sequence
 from itertools import product
 from pathlib import Path
 
-from bench.features import commands, library
+from bench.features import commands, controllers, library
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.cli.bench.options import parse_count, parse_positive_number
 
@@ -40,7 +40,8 @@ def parse_options() -> argparse.Namespace:
             parser.error(f"--baseline: {options.baseline} is not a checkout of Podium")
         options.checkouts["baseline"] = options.baseline.absolute()
     stories = [] if options.part == "library" else commands.STORIES
-    features = [] if options.part == "commands" else [*library.ACTOR_FEATURES, *library.CLUSTER_FEATURES]
+    groups = () if options.part == "commands" else (library.ACTOR_FEATURES, library.CLUSTER_FEATURES, controllers.FEATURES)
+    features = [title for group in groups for title in group]
     titles = [*(line for story in stories for line in story.lines), *features]
     selected = set() if options.patterns else set(titles)
     for pattern in options.patterns:
@@ -87,7 +88,8 @@ def print_commands(options: argparse.Namespace) -> None:
 
 def sample_features(titles: Sequence[str], checkout: Path, size: int, seconds: float) -> list[float | None]:
     """The CPU seconds of one operation of each feature, from a new process. ``None`` if the checkout lacks it."""
-    command = [sys.executable, library.__file__, str(seconds), str(size), *titles]
+    script = controllers if titles[0] in controllers.FEATURES else library
+    command = [sys.executable, str(script.__file__), str(seconds), str(size), *titles]
     result = subprocess.run(command, env=os.environ | {"PYTHONPATH": str(checkout)}, capture_output=True, text=True)
     if result.returncode:
         raise BenchmarkError(f"{shlex.join(command)} failed for {checkout}:\n{result.stderr}")
@@ -121,6 +123,8 @@ def print_features(options: argparse.Namespace) -> None:
                 yield from build_feature_rows([title], feature.large, feature.unit, options)
         if titles := [title for title in library.CLUSTER_FEATURES if title in options.features]:
             yield from build_feature_rows(titles, library.PODS, "pods", options)
+        if titles := [title for title in controllers.FEATURES if title in options.features]:
+            yield from build_feature_rows(titles, controllers.OBJECTS, "objects", options)
 
     header = ["Feature", "Sizes", "CPU µs each", "large / small", *["baseline", "ratio"] * bool(options.baseline)]
     print_table(header, build_rows())

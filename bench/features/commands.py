@@ -1,8 +1,10 @@
 """Times the commands on a daemon with simulated nodes. kubectl uses the same daemon as the ``podium`` of this checkout.
 
 Other benchmarks measure ``up`` and ``fork``. The commands that need real containers or further machines are left out.
+The store for ``python -m actors`` has as many actors as the cluster has pods.
 """
 
+import asyncio
 import json
 import math
 import os
@@ -19,9 +21,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
+import anyio
 import yaml
 
-from bench.features.library import PODS_PER_NODE, SMALL, build_deployment
+from actors import System
+from bench.features.library import PODS_PER_NODE, SMALL, build_deployment, prepare_keys
 from bench.kubernetes.systems import run_podium
 from orchestrator.bench.burner.processes import read_cpu_seconds
 from orchestrator.bench.failure import BenchmarkError
@@ -39,6 +43,8 @@ class Story(NamedTuple):
 
     lines: Sequence[str]
     has_twin: bool = True
+    package: str = ""
+    """The lines begin with ``python -m`` and this package. A checkout in which it is no program has no result."""
 
 
 READS = """
@@ -107,7 +113,18 @@ STORIES = [
         ]
     ),
     Story(["cordon node-1", "drain node-1 --dry-run=server", "uncordon node-1"]),
+    Story(["create configmap lost", "delete configmap/lost", "undelete configmap/lost", "delete cm/lost"], has_twin=False,),
     *(Story([line.strip()], has_twin=False) for line in OWN_READS.strip().splitlines()),
+    Story(
+        [
+            "python -m actors list actors.db",
+            "python -m actors show actors.db counters/1",
+            "python -m actors export actors.db",
+            "python -m actors import copy.db actors.jsonl",
+        ],
+        has_twin=False,
+        package="actors",
+    ),
 ]
 
 
@@ -140,7 +157,8 @@ class Site:
         command = [*program, *shlex.split(line.replace("POD", self.pod), comments=True)]
         environment = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "PYTHONPATH": str(self.checkout)}
         environment["KUBECONFIG"] = str(self.folder / "data/kubeconfig")
-        (self.folder / "saved").unlink(missing_ok=True)
+        for path in (self.folder / "saved", *self.folder.glob("copy.db*")):
+            path.unlink(missing_ok=True)
         self.wait_until_quiet()
         with (self.folder / "output").open("wb") as output:
             before = self._read_clocks()
@@ -155,6 +173,14 @@ class Site:
         return Sample(children.ru_utime + children.ru_stime, time.monotonic(), self.read_daemon_seconds())
 
 
+async def fill_actor_store(folder: Path, count: int) -> None:
+    """Write ``actors.db`` with ``count`` durable actors, and its export ``actors.jsonl``."""
+    async with System(store=str(folder / "actors.db")) as system:
+        await prepare_keys(system, count)
+    export = [sys.executable, "-m", "actors", "export", str(folder / "actors.db")]
+    (folder / "actors.jsonl").write_bytes((await anyio.run_process(export)).stdout)
+
+
 @contextmanager
 def open_site(checkout: Path, pods: int) -> Iterator[Site]:
     nodes, path = max(3, pods // PODS_PER_NODE), "/apis/apps/v1/namespaces/default/deployments"
@@ -164,6 +190,7 @@ def open_site(checkout: Path, pods: int) -> Iterator[Site]:
     ):
         manifests = [build_deployment(f"idle-{number}", 0) for number in range(math.ceil(pods / PODS_PER_MANIFEST))]
         Path(name, "many.yaml").write_text(yaml.safe_dump_all(manifests))
+        asyncio.run(fill_actor_store(Path(name), pods))
         for number in range(pods // SMALL):
             server.post(path, build_deployment(f"web-{number}"))
         deadline = time.monotonic() + FILL_SECONDS
@@ -188,6 +215,9 @@ def measure(
         for story in stories:
             samples: dict[str, dict[str, list[Sample]]] = defaultdict(lambda: defaultdict(list))
             for name, (site, program) in [*(contestants | twin if story.has_twin else contestants).items()] * rounds:
+                if story.package and not (site.checkout / story.package / "__main__.py").exists():
+                    continue
                 for line in story.lines:
-                    samples[line][name].append(site.run(program, line))
+                    words = ([sys.executable], line.removeprefix("python")) if story.package else (program, line)
+                    samples[line][name].append(site.run(*words))
             yield from samples.items()

@@ -120,7 +120,7 @@ def test_every_argument_has_a_help_text():
 def test_the_advice_to_use_kubectl_names_the_kubeconfig_that_podium_would_use(tmp_path, monkeypatch, capsys):
     monkeypatch.delenv("KUBECONFIG", raising=False)
     monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.setattr("orchestrator.daemon.datadir.default_data_dir", lambda: tmp_path)
+    monkeypatch.setenv("PODIUM_DATA_DIR", str(tmp_path))
     (tmp_path / "kubeconfig").touch()
     assert main(["proxy"]) == main(["proxy", "--kubeconfig=other"]) == 2
     commands = [line.partition("this: ")[2] for line in capsys.readouterr().err.splitlines()]

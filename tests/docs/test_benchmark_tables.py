@@ -1,6 +1,7 @@
 """The tables of bench/README.md come from result files."""
 
 import json
+import shlex
 import subprocess
 
 import pytest
@@ -31,3 +32,11 @@ def test_a_failed_benchmark_keeps_the_last_result(tmp_path, command):
     with pytest.raises(subprocess.CalledProcessError):
         record.record_table(path, load=0.0)
     assert json.loads(path.read_text())["output"] == ["old"]
+
+
+def test_the_page_shows_only_the_selected_commands_and_the_file_keeps_all(tmp_path):
+    path, rows = tmp_path / "table.json", ["| pods | ms |", "|---|---|", "| `get` | 1 |", "| `why` | 2 |", "| ask | 3 |"]
+    path.write_text(json.dumps({"command": shlex.join(["printf", "%s\\n", *rows]), "shown": ["why"]}))
+    record.record_table(path, load=0.0)
+    assert json.loads(path.read_text())["output"] == rows
+    assert "\n|---|---|\n| `why` | 2 |\n| ask | 3 |\n" in record.render_table(path)

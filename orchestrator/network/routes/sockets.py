@@ -14,6 +14,8 @@ from orchestrator.network.routes.socket_server import WATCH
 REQUEST_TIMEOUT_SECONDS = 5.0
 """Timeout of a request for a socket. The container may be paused."""
 POLL_SECONDS = 0.1
+START_POLL_SECONDS = 0.01
+"""The start of a cluster waits for a new container."""
 """Delay between attempts to connect while the container does not run."""
 
 
@@ -64,7 +66,7 @@ class ContainerSockets:
 
     async def wait_running(self) -> None:
         while not self.is_running():  # noqa: ASYNC110
-            await asyncio.sleep(POLL_SECONDS)
+            await asyncio.sleep(START_POLL_SECONDS)
 
     async def watch_restarts(self, on_started: Callable[[], object]) -> None:
         """Call ``on_started`` each time a new container runs, and when the router changes its mode.

@@ -9,7 +9,7 @@ In reading order:
 - ``session`` (exec and attach), ``localhost`` (port-forward), ``logs/``
 - ``images``, ``mirrors``, ``podman_names``, ``image_users``, ``unpacking`` (image volumes), ``pause`` (builds the image
   of sandboxes)
-- ``engine`` (the connection) with ``address``, ``creation``, ``limiter`` and ``group_lock``
+- ``engine`` (the connection) with ``address``, ``client``, ``creation``, ``limiter`` and ``group_lock``
 - ``tool`` (runs programs on the engine's machine)
 - ``podman`` (runs Podman's API service), ``network/``, and ``cleanup`` (after a killed daemon)
 """

@@ -119,19 +119,21 @@ class DockerEngine:
         import aiodocker
         import aiohttp
 
+        from orchestrator.kubelet.runtime.docker.client import EngineClient
+
         timeout = aiohttp.ClientTimeout(total=REQUEST_SECONDS)
         try:
             if self.address.socket is not None:
                 # Sessions and followed logs keep their connections, so a connection limit would block other requests.
                 connector = aiohttp.UnixConnector(str(self.address.socket), limit=0)
                 session = aiohttp.ClientSession(connector=connector, timeout=timeout)
-                return aiodocker.Docker("unix://localhost", connector, session, timeout)
+                return EngineClient("unix://localhost", connector, session, timeout)
             if tls := create_engine_tls_context(self.address, os.environ):
                 url = f"https://{self.address.url.partition('://')[2]}"
-                return aiodocker.Docker(url=url, timeout=timeout, ssl_context=tls)
+                return EngineClient(url=url, timeout=timeout, ssl_context=tls)
             if self.address.context:
-                return aiodocker.Docker(context=self.address.context, timeout=timeout)
-            return aiodocker.Docker(url=self.address.url, timeout=timeout)
+                return EngineClient(context=self.address.context, timeout=timeout)
+            return EngineClient(url=self.address.url, timeout=timeout)
         except (ValueError, aiodocker.DockerError) as failure:
             raise RuntimeFailure("EngineFailed", f"cannot use {self.address.url}: {failure}") from failure
 
@@ -224,7 +226,7 @@ class DockerEngine:
 def open_request(
     docker: aiodocker.Docker, path: str, method: str = "GET", **options: Any
 ) -> AbstractAsyncContextManager[aiohttp.ClientResponse]:
-    """Send a request for which aiodocker has no suitable method. Only this module uses aiodocker's private methods."""
+    """Send a request for which aiodocker has no suitable method. Only this module and ``client`` use private ones."""
     return docker._query(path, method, **options)
 
 

@@ -203,6 +203,8 @@ def remove_egress(bridge: str, network: str) -> None:
     program, family = _program_and_family(network)
     try:
         if shutil.which(program):
+            if not any(bridge.lower() in " ".join(list_rules(program, table)).lower() for table in ("filter", "nat")):
+                return
             for table, chain, rule in egress_rules(bridge, network):
                 with suppress(subprocess.SubprocessError):
                     _run_iptables("-t", table, "-D", chain, *rule, program=program)
