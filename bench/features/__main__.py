@@ -40,7 +40,9 @@ def parse_options() -> argparse.Namespace:
             parser.error(f"--baseline: {options.baseline} is not a checkout of Podium")
         options.checkouts["baseline"] = options.baseline.absolute()
     stories = [] if options.part == "library" else commands.STORIES
-    groups = () if options.part == "commands" else (library.ACTOR_FEATURES, library.CLUSTER_FEATURES, controllers.FEATURES)
+    groups = (
+        () if options.part == "commands" else (library.ACTOR_FEATURES, library.CLUSTER_FEATURES, controllers.FEATURES)
+    )
     features = [title for group in groups for title in group]
     titles = [*(line for story in stories for line in story.lines), *features]
     selected = set() if options.patterns else set(titles)

@@ -113,7 +113,10 @@ STORIES = [
         ]
     ),
     Story(["cordon node-1", "drain node-1 --dry-run=server", "uncordon node-1"]),
-    Story(["create configmap lost", "delete configmap/lost", "undelete configmap/lost", "delete cm/lost"], has_twin=False,),
+    Story(
+        ["create configmap lost", "delete configmap/lost", "undelete configmap/lost", "delete cm/lost"],
+        has_twin=False,
+    ),
     *(Story([line.strip()], has_twin=False) for line in OWN_READS.strip().splitlines()),
     Story(
         [

@@ -35,7 +35,10 @@ def test_a_failed_benchmark_keeps_the_last_result(tmp_path, command):
 
 
 def test_the_page_shows_only_the_selected_commands_and_the_file_keeps_all(tmp_path):
-    path, rows = tmp_path / "table.json", ["| pods | ms |", "|---|---|", "| `get` | 1 |", "| `why` | 2 |", "| ask | 3 |"]
+    path, rows = (
+        tmp_path / "table.json",
+        ["| pods | ms |", "|---|---|", "| `get` | 1 |", "| `why` | 2 |", "| ask | 3 |"],
+    )
     path.write_text(json.dumps({"command": shlex.join(["printf", "%s\\n", *rows]), "shown": ["why"]}))
     record.record_table(path, load=0.0)
     assert json.loads(path.read_text())["output"] == rows
