@@ -1,6 +1,7 @@
 """Parses the arguments of a command. A command that talks to a cluster also takes kubectl's spellings of flags."""
 
 import argparse
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -21,10 +22,12 @@ class _PlainFormatter(argparse.HelpFormatter):
 
 
 class CommandParser(argparse.ArgumentParser):
-    """Python 3.14 imports its colour themes to check a declaration, which takes a tenth of a small command's time."""
+    """Python 3.14 imports its colour themes to check a declaration, which takes 4% of a small command's time."""
 
-    def _get_validation_formatter(self) -> argparse.HelpFormatter:
-        return _PlainFormatter(self.prog, width=80)
+    if sys.version_info < (3, 15):
+
+        def _get_validation_formatter(self) -> argparse.HelpFormatter:
+            return _PlainFormatter(self.prog, width=80)
 
 
 def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argparse.Namespace:

@@ -125,3 +125,11 @@ def test_the_advice_to_use_kubectl_names_the_kubeconfig_that_podium_would_use(tm
     assert main(["proxy"]) == main(["proxy", "--kubeconfig=other"]) == 2
     commands = [line.partition("this: ")[2] for line in capsys.readouterr().err.splitlines()]
     assert commands == [f"kubectl --kubeconfig={tmp_path}/kubeconfig proxy", "kubectl proxy --kubeconfig=other"]
+
+
+def test_a_verb_ends_with_its_code_and_runs_the_exit_handlers(tmp_path):
+    program = "import atexit, orchestrator.cli.main as cli; atexit.register(print, 'bye'); cli.run_program()"
+    command = [sys.executable, "-c", program, "get", "pods", f"--kubeconfig={tmp_path / 'missing'}"]
+    result = subprocess.run(command, capture_output=True, text=True)
+    assert (result.returncode, result.stdout) == (1, "bye\n")
+    assert "there is no kubeconfig" in result.stderr

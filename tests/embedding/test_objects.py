@@ -81,6 +81,17 @@ async def test_changes_are_written_back_and_those_of_others_stay(cluster, conver
     assert (stored.spec.replicas, stored.metadata.labels) == (1, {"other": "1"})
 
 
+async def test_listed_objects_share_nothing_and_write_back_only_their_changes(cluster):
+    await cluster.apply([SETTINGS, SETTINGS | {"metadata": {"name": "twin"}}])
+    *_, settings, twin = await cluster.list("configmaps")
+    await cluster.patch("configmap/settings", {"data": {"b": "3"}})
+    settings.metadata.managedFields[0].fieldsV1["f:data"]["f:a"].mark = True
+    assert twin == await cluster.get("configmap/twin")
+    settings.data.a = "4"
+    await cluster.apply(pickle.loads(pickle.dumps(settings)))
+    assert (await cluster.get("configmap/settings")).data == {"a": "4", "b": "3"}
+
+
 async def test_one_object_is_written_back_several_times(cluster):
     [settings] = await cluster.apply(SETTINGS)
     for value in "231":

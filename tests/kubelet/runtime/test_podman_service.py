@@ -85,3 +85,26 @@ async def test_podman_is_healthy_while_it_answers_only_pings(tmp_path_factory):
     await disconnect(docker)
     await runner.cleanup()
     assert problems == [False, True]
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize(
+    ("headers", "expected"),
+    [({"Api-Version": "1.50"}, ["/_ping", "/v1.50/networks"]), ({}, ["/_ping", "/version", "/v1.41/networks"])],
+)
+async def test_a_client_asks_for_the_version_only_if_a_ping_does_not_tell_it(tmp_path_factory, headers, expected):
+    paths = []
+
+    async def respond(request):
+        paths.append(request.path)
+        return web.json_response({"ApiVersion": "1.41"}, headers=headers)
+
+    path, runner = tmp_path_factory.mktemp("engine") / "s", web.ServerRunner(web.Server(respond))
+    await runner.setup()
+    await web.UnixSite(runner, path).start()
+    engine = DockerEngine(EngineAddress(f"unix://{path}"))
+    docker = engine.connect()
+    problem = await engine.check_health(docker, is_podman=False)
+    await disconnect(docker)
+    await runner.cleanup()
+    assert (problem, paths) == ("", expected)
