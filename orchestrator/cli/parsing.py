@@ -1,8 +1,10 @@
 """Parses the arguments of a command. A command that talks to a cluster also takes kubectl's spellings of flags."""
 
 import argparse
+import sys
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from orchestrator.cli.commands import list_actions, list_subparsers
 from orchestrator.cli.errors import CommandError
@@ -12,6 +14,20 @@ BOOLEANS = {
     **dict.fromkeys(("false", "False", "FALSE", "f", "F", "0"), "false"),
 }
 """The spellings that Go accepts."""
+
+
+class _PlainFormatter(argparse.HelpFormatter):
+    def _set_color(self, *_: Any, **__: Any) -> None:
+        """Do not import the colour themes, which only printed help needs."""
+
+
+class CommandParser(argparse.ArgumentParser):
+    """Python 3.14 imports its colour themes to check a declaration, which takes 4% of a small command's time."""
+
+    if sys.version_info < (3, 15):
+
+        def _get_validation_formatter(self) -> argparse.HelpFormatter:
+            return _PlainFormatter(self.prog, width=80)
 
 
 def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argparse.Namespace:
