@@ -4,8 +4,6 @@ It also runs with other checkouts, so it uses only public names. ``bench.actors`
 """
 
 import asyncio
-import contextlib
-import io
 import json
 import random
 import sys
@@ -210,27 +208,6 @@ async def prepare_older_class(system: System, size: int) -> Operation:
     return write
 
 
-async def prepare_command(command: str, system: System, size: int) -> Operation:
-    """``python -m actors`` on a store with ``size`` keys, without the start of Python."""
-    from actors.admin.cli import main
-
-    def run_command(key: int) -> None:
-        with contextlib.redirect_stdout(io.TextIOWrapper(io.BytesIO())):
-            if command == "import":
-                arguments = [f"{folder.name}/{next(numbers)}.db", f"{folder.name}/export"]
-            else:
-                arguments = [f"{folder.name}/copy.db", *[f"counters/{key}"] * (command == "show")]
-            if main([command, *arguments]):
-                raise RuntimeError(f"{command} has failed")
-
-    folder, numbers = tempfile.TemporaryDirectory(prefix="podium-bench-"), count()
-    await prepare_keys(system, size)
-    await system.back_up(f"{folder.name}/copy.db")
-    with open(f"{folder.name}/export", "w") as file, contextlib.redirect_stdout(file):  # noqa: ASYNC230
-        await asyncio.to_thread(main, ["export", f"{folder.name}/copy.db"])
-    return lambda key: asyncio.to_thread(run_command, key)
-
-
 async def prepare_ids(system: System, size: int) -> Operation:
     counter, ids = await system.spawn(Counter, name="counter"), map(str, count())
     for _ in range(0, size, SMALL):
@@ -393,10 +370,6 @@ ACTOR_FEATURES = {
     "Pool: ask": Feature(prepare_pool, 1000, "workers"),
     "Jobs: submit and result": Feature(prepare_jobs, 1000, "finished jobs"),
     "BlockingPool: run": Feature(prepare_blocking, 100_000, "numbers"),
-    **{
-        f"python -m actors {command}": Feature(partial(prepare_command, command), 3000, "keys", "Returned")
-        for command in ("list", "show", "export", "import")
-    },
 }
 CLUSTER_FEATURES: dict[str, Callable[[Cluster], Awaitable[object]]] = {
     "Cluster: get": lambda cluster: cluster.get("deployment/web-0"),

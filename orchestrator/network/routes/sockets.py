@@ -14,9 +14,9 @@ from orchestrator.network.routes.socket_server import WATCH
 REQUEST_TIMEOUT_SECONDS = 5.0
 """Timeout of a request for a socket. The container may be paused."""
 POLL_SECONDS = 0.1
-START_POLL_SECONDS = 0.01
-"""The start of a cluster waits for a new container."""
 """Delay between attempts to connect while the container does not run."""
+START_POLL_SECONDS = 0.01
+"""The same delay while the start of a cluster waits for a new container."""
 
 
 class ContainerSockets:
