@@ -2,7 +2,8 @@
 
 Three steps: the uid of an ended pod is written to ``status.uncountedTerminatedPods``; then the pod's finalizer is
 removed; once the pod has none, its uid moves from the list to the counter. A succeeded index is written to
-``completedIndexes``, a set, which cannot count it twice.
+``completedIndexes``, a set, which cannot count it twice. The status that finishes a Job counts its last pods at once,
+because nothing is counted after that status.
 """
 
 import msgspec
@@ -47,11 +48,6 @@ class PodTally(msgspec.Struct, frozen=True):
     """Why the failure of a pod fails the Job; "" if none does."""
     is_partial: bool
     """True if this tally omits some ended pods, because the status holds at most ``MAX_UNCOUNTED`` uids."""
-
-    @property
-    def has_uncounted_pods(self) -> bool:
-        """Whether some ended pods are not in the counters yet."""
-        return bool(self.uncounted_succeeded or self.uncounted_failed or self.release or self.is_partial)
 
 
 def tally_ended_pods(job: View, job_info: JobInfo, pods: JobMembers) -> PodTally:

@@ -1,7 +1,7 @@
 """Job: runs pods until ``spec.completions`` of them have succeeded, or until a limit is reached.
 
 Every pod has a finalizer until the status counts it, so that a crash neither loses a pod nor counts it twice. A result
-is written in two steps: first the condition that announces it, then, when all pods have ended, the final one.
+has two conditions: one announces it, and the final one is added when all pods have ended.
 """
 
 import math

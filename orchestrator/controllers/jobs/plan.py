@@ -76,7 +76,7 @@ def plan_job(snapshot: JobSnapshot, failures: JobBackoff) -> JobPlan:
         else:
             planned.delete = list(snapshot.pods.live.values())
             planned.reason = explain_failure(planned.result, snapshot.job.spec)
-        waits_for = snapshot.pods.live or snapshot.pods.terminating or snapshot.tally.has_uncounted_pods
+        waits_for = snapshot.pods.live or snapshot.pods.terminating or snapshot.tally.is_partial
         planned.can_finish = not waits_for
     elif snapshot.job_info.suspended:
         planned.discard = list(snapshot.pods.live.values())
@@ -183,9 +183,11 @@ def compute_job_status(snapshot: JobSnapshot, planned: JobPlan) -> Object:
     status: Object = {
         "ready": len(pods.ready) - sum(view.key in pods.ready for view in removed),
         "terminating": len(pods.terminating) + len(removed),
-        "uncountedTerminatedPods": _build_uncounted_field(pod_tally),
+        "uncountedTerminatedPods": {} if planned.can_finish else _build_uncounted_field(pod_tally),
     }
     counts = {"active": active, "succeeded": pod_tally.counted_succeeded, "failed": pod_tally.counted_failed}
+    if planned.can_finish:
+        counts |= {"succeeded": pod_tally.succeeded, "failed": pod_tally.failed}
     status.update({name: count for name, count in counts.items() if count})
     if snapshot.job_info.indexed:
         if pod_tally.completed:

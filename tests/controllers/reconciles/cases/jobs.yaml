@@ -19,13 +19,14 @@ pods:
         delete * InternalError: [retry]
         delete * NotFound: []
     a pod keeps its finalizer until the status lists it:
+      job web: {spec.completions: 2}
       pod a: {status.phase: Succeeded, finalizers: [batch.kubernetes.io/job-tracking, example.com/hold]}
       stored:
         job web: {status.uncountedTerminatedPods: {succeeded: [pod-a], failed: null}}
         pod a: {finalizers: [example.com/hold]}
       refused: {update * Conflict: [retry], patch * Conflict: [retry]}
     a listed pod is not listed again:
-      job web: {status.uncountedTerminatedPods.succeeded: [pod-a]}
+      job web: {spec.completions: 2, status.uncountedTerminatedPods.succeeded: [pod-a]}
       pod a: &succeeded {status.phase: Succeeded}
       stored: {job web: {status: {uncountedTerminatedPods: {succeeded: [pod-a]}, succeeded: null}}}
     only the pods of an earlier Job are let go: {pod a: {}, pod b: {owner: job web old}, expect: [patch pod b]}
@@ -84,6 +85,26 @@ status:
     the remaining pods of a successful Job are not counted:
       job web: {conditions: {SuccessCriteriaMet: true}}
       expect: [patch pod a, delete pod a, SuccessfulDelete, update job web/status]
+
+finish:
+  controller: job
+  given: {job web: {status.startTime: now}, pod: *tracked}
+  cases:
+    the final status counts the last pod before that pod loses its finalizer:
+      pod a: *succeeded
+      expect: [update job web/status, Completed, patch pod a]
+      stored: &counted {job web: {status: {succeeded: 1, uncountedTerminatedPods.succeeded: null, completionTime: now}}}
+      refused: {update * Conflict: [retry]}
+    the final status counts listed and new failures once:
+      job web: {spec.backoffLimit: 1, status: {failed: 1, uncountedTerminatedPods: {failed: [pod-a]}}}
+      pod a: {status.phase: Failed}
+      pod b: {status.phase: Failed}
+      expect: [update job web/status, BackoffLimitExceeded, patch pod a, patch pod b]
+      stored: {job web: {status: {failed: 3, uncountedTerminatedPods.failed: null}}}
+    a finalizer that outlasts the final status is removed without counting:
+      pod a: *succeeded
+      refusing: patch * InternalError
+      then: [{wait: 1, expect: [patch pod a], stored: *counted}]
 
 results:
   controller: job
