@@ -87,8 +87,6 @@ class Reconciler(Actor):
     _burst: ClassVar[int] = 0
     """How often in a row a key is exempt from ``pace_seconds``, unless the controller is under load."""
     _cache_scopes: ClassVar[Scopes | None] = None
-    status_interval_seconds: ClassVar[float] = 0.0
-    """Minimum time between two status updates of one key under load, for a controller that uses ``status_pacer``."""
 
     def __init__(self, client: Client, informers: Informers, recorder: EventRecorder | None = None) -> None:
         self.client = client
@@ -212,7 +210,7 @@ class Reconciler(Actor):
     async def start(self) -> None:
         self.queue = WorkQueue(self.context.clock, self._start_worker)
         self._time_slice = TimeSlice(self.context.clock)
-        self.status_pacer = StatusPacer(self.context.clock, self.status_interval_seconds)
+        self.status_pacer = StatusPacer(self.context.clock, self.queue.cancel_delay)
         register_component(self)
         self.context.system.clock_jumps.add_listener(self._handle_clock_jump)
         self._catching_up = self.informers.is_subscribed(self.context.ref)

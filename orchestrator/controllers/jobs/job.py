@@ -34,7 +34,7 @@ from orchestrator.controllers.framework.slow_start import create_pods
 from orchestrator.controllers.jobs.accounting import tally_ended_pods
 from orchestrator.controllers.jobs.backoff import JobBackoff, update_backoff
 from orchestrator.controllers.jobs.members import JobMembers
-from orchestrator.controllers.jobs.plan import JobPlan, JobSnapshot, compute_job_status, plan_job
+from orchestrator.controllers.jobs.plan import JobPlan, JobSnapshot, compute_job_status, is_only_progress, plan_job
 from orchestrator.controllers.jobs.pod import (
     TRACKING_FINALIZER,
     JobInfo,
@@ -89,6 +89,7 @@ class JobController(Controller, kind=JOBS):
         if job is None or is_job_finished(job):
             self._backoffs.pop(key, None)
             self._members.forget(key)
+            self.status_pacer.forget(key)
             self.queue.cancel_delay(key)
             return await self._remove_finalizers(key, self.cache(PODS).by_index(BY_TRACKING_JOB, key))
         job_info = job.memoize(read_job_info)
@@ -194,11 +195,17 @@ class JobController(Controller, kind=JOBS):
     async def _write_status(
         self, key: str, job: View, snapshot: JobSnapshot, planned: JobPlan, *, plan_failed: bool
     ) -> str:
-        """Write a changed status. Returns the message if it was refused, or ""."""
+        """Write a changed status, or have it wait. Returns the message if it was refused, or ""."""
         status = compute_job_status(
             snapshot, JobPlan(result=planned.result, can_finish=planned.can_finish) if plan_failed else planned
         )
         if status == job.status:
+            return ""
+        if "startTime" in status and (waiting := self.status_pacer.find_waiting_status(job)):
+            status["startTime"] = waiting.get("startTime", status["startTime"])
+        is_urgent = plan_failed or not is_only_progress(snapshot, status)
+        if delay := self.status_pacer.compute_delay(job, status, is_urgent=is_urgent):
+            planned.requeue_within(delay)
             return ""
         failures = list_failed_writes(await self.write(key, JOBS, [update_status(JOBS, job, status)]))
         if failures:

@@ -201,6 +201,14 @@ def compute_job_status(snapshot: JobSnapshot, planned: JobPlan) -> Object:
     return status
 
 
+def is_only_progress(snapshot: JobSnapshot, status: Object) -> bool:
+    """Whether the status may wait: no finalizer, deadline or condition depends on it."""
+    stored = snapshot.job.status
+    starts_deadline = snapshot.job_info.deadline is not None and "startTime" not in stored
+    is_needed = snapshot.tally.release or snapshot.job.deleting or starts_deadline
+    return not is_needed and status.get("conditions") == stored.get("conditions")
+
+
 def _build_uncounted_field(pod_tally: PodTally) -> Object:
     listed = {"succeeded": pod_tally.uncounted_succeeded, "failed": pod_tally.uncounted_failed}
     return {name: uids for name, uids in listed.items() if uids}

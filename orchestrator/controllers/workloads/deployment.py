@@ -6,7 +6,9 @@
 from collections.abc import Iterable
 from typing import ClassVar
 
-from orchestrator.apimachinery.encoded import Object
+import msgspec
+
+from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.client.cache import OWNER
 from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS
@@ -42,7 +44,6 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
     """Creates, scales and deletes the ReplicaSets of Deployments."""
 
     workers: ClassVar[int] = 64
-    status_interval_seconds: ClassVar[float] = 0.05
 
     def watches(self) -> list[WatchedKind]:
         return [
@@ -78,8 +79,15 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
             return await self._roll_back(key, deployment, rollback)
         now = self.now()
         old_pods_run = _is_recreated(deployment) and self._has_running_old_pods(deployment, owned)
-        planned = plan_step(deployment, owned, old_pods_run=old_pods_run, now=now)
+        planned = plan_step(self._include_waiting_status(deployment), owned, old_pods_run=old_pods_run, now=now)
         return await self._execute_plan(key, deployment, planned, now)
+
+    def _include_waiting_status(self, deployment: View) -> View:
+        status = self.status_pacer.find_waiting_status(deployment)
+        if status is None:
+            return deployment
+        encoded = msgspec.structs.replace(deployment.encoded, status=encode_part(status))
+        return View(encoded, deployment.parts, deployment)
 
     def _has_running_old_pods(self, deployment: View, replicasets: list[View]) -> bool:
         new = revisions.find_new_replicaset(deployment, replicasets)
@@ -113,8 +121,10 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
                 return await self._report_failed_create(key, deployment, planned, failures[0][2], now)
             if failures:
                 return retry(failures[0][2])
+        # The stored status of an earlier rollout is outdated, whereas a new Deployment has none that could mislead.
+        replaces_rollout = (planned.create is not None or bool(planned.revision)) and bool(deployment.status)
         return await self._write_status(
-            key, deployment, planned.status, now, revision=planned.revision, urgent=planned.create is not None
+            key, deployment, planned.status, now, revision=planned.revision, urgent=replaces_rollout
         )
 
     def _build_replica_set_writes(self, deployment: View, planned: DeploymentPlan) -> list[Request]:
@@ -169,15 +179,16 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
     ) -> Outcome:
         """Write a changed status and a new ``revision`` annotation in one update, which keeps the generation."""
         if revision or status != deployment.status:
-            is_urgent = urgent or bool(revision) or statuses.is_complete(deployment, status)
-            is_urgent = is_urgent or has_lost_availability(deployment, status)
-            if delay := self.status_pacer.compute_delay(key, is_urgent=is_urgent):
+            is_urgent = urgent or statuses.is_complete(deployment, status) or has_lost_availability(deployment, status)
+            if delay := self.status_pacer.compute_delay(deployment, status, is_urgent=is_urgent):
                 return requeue_after(delay)
             annotations = {revisions.REVISION: revision} if revision else None
             request = update_status(self.kind, deployment, status, annotations=annotations)
             failures = list_failed_writes(await self.write(key, self.kind, [request]))
             if failures and failures[0][1] != "NotFound":
                 return retry(failures[0][2])
+        else:
+            self.status_pacer.forget(key)
         stuck = statuses.seconds_until_deadline(deployment, status, now)
         return requeue_after(stuck) if stuck is not None else DONE
 

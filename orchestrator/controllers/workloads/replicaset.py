@@ -158,7 +158,6 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
     """Creates and deletes the pods of ReplicaSets."""
 
     workers: ClassVar[int] = 64
-    status_interval_seconds: ClassVar[float] = 0.05
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
@@ -256,7 +255,7 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
             status = set_failure_condition(status, failure, now)
         if status != owner.status and self.cache(self.kind).get_key(key) is owner:
             is_urgent = failure is not None or _is_complete(status, owner) or has_lost_availability(owner, status)
-            if delay := self.status_pacer.compute_delay(key, is_urgent=is_urgent):
+            if delay := self.status_pacer.compute_delay(owner, status, is_urgent=is_urgent):
                 return requeue_after(delay)
             responses = await self.write(key, self.kind, [update_status(self.kind, owner, status)])
             # On a conflict the owner has changed, which triggers another reconcile: no back-off is needed.

@@ -127,7 +127,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             return await change_owners(self, key, PODS, owner, OwnershipClaim(adopted, claimed.release))
         synced = await sync_history(self, key, owner, wanted.selector)
         update = synced.history.name
-        current = owner.status.get("currentRevision") or update
+        current = (self.status_pacer.find_waiting_status(owner) or owner.status).get("currentRevision") or update
         if synced.find_revision(current) is None:
             current = update
         snapshot = StatefulSetSnapshot(wanted, pods, current, update, pods.now)
@@ -326,9 +326,8 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
     ) -> Outcome:
         status = compute_status(owner, snapshot, StatefulSetPlan() if failure else planned, collisions)
         if status != owner.status:
-            if delay := self.status_pacer.compute_delay(
-                key, is_urgent=bool(failure) or is_status_urgent(owner, status)
-            ):
+            is_urgent = bool(failure) or is_status_urgent(owner, status)
+            if delay := self.status_pacer.compute_delay(owner, status, is_urgent=is_urgent):
                 return requeue_after(delay)
             errors = list_failed_writes(
                 await self.write(key, STATEFULSETS, [update_status(STATEFULSETS, owner, status)])

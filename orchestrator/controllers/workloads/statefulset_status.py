@@ -68,12 +68,13 @@ def _report_recreation(conditions: list[Object], snapshot: StatefulSetSnapshot, 
 
 def is_status_urgent(owner: View, status: Object) -> bool:
     """Whether the status is more than a step on the way to the requested number of available replicas."""
-    revisions = ("currentRevision", "updateRevision", "collisionCount")  # Later reconciles depend on these fields.
+    stored = owner.status
     return (
         status["availableReplicas"] == owner.spec.get("replicas", 1)
         or has_lost_availability(owner, status)
-        or any(status[name] != owner.status.get(name) for name in revisions)
-        or status.get("conditions") != owner.status.get("conditions")
+        or status["collisionCount"] != stored.get("collisionCount", 0)
+        or any(status[name] != stored[name] for name in ("currentRevision", "updateRevision") if name in stored)
+        or status.get("conditions") != stored.get("conditions")
     )
 
 

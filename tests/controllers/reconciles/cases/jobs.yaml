@@ -93,18 +93,19 @@ finish:
     the final status counts the last pod before that pod loses its finalizer:
       pod a: *succeeded
       expect: [update job web/status, Completed, patch pod a]
-      stored: &counted {job web: {status: {succeeded: 1, uncountedTerminatedPods.succeeded: null, completionTime: now}}}
+      stored: &counted {job web: {status.succeeded: 1, status.uncountedTerminatedPods.succeeded: null}}
       refused: {update * Conflict: [retry]}
     the final status counts listed and new failures once:
       job web: {spec.backoffLimit: 1, status: {failed: 1, uncountedTerminatedPods: {failed: [pod-a]}}}
       pod a: {status.phase: Failed}
       pod b: {status.phase: Failed}
       expect: [update job web/status, BackoffLimitExceeded, patch pod a, patch pod b]
-      stored: {job web: {status: {failed: 3, uncountedTerminatedPods.failed: null}}}
+      stored: {job web: {status.failed: 3, status.uncountedTerminatedPods.failed: null}}
     a finalizer that outlasts the final status is removed without counting:
+      job web: {status.succeeded: 1, conditions: {SuccessCriteriaMet: true, Complete: true}}
       pod a: *succeeded
-      refusing: patch * InternalError
-      then: [{wait: 1, expect: [patch pod a], stored: *counted}]
+      expect: [patch pod a]
+      stored: *counted
 
 results:
   controller: job
@@ -147,11 +148,11 @@ results:
           - {name: main, state: {terminated: {exitCode: 1}}}
           - {name: other, state: {terminated: {exitCode: 2}}}
         conditions: {DisruptionTarget: false, PodScheduled: true}
-      stored: {job web: {status.conditions: [{message: "* rule at index 2"}]}}
+      stored: {job web: {status.conditions: [{message: "* rule at index 2"}, {type: Failed}]}}
     failure rules do not apply to a succeeded pod:
       job web: {spec.podFailurePolicy.rules: [{action: FailJob, onPodConditions: [{type: DisruptionTarget}]}]}
       pod a: {status.phase: Succeeded, conditions: {DisruptionTarget: true}}
-      stored: {job web: {status.conditions: [{type: SuccessCriteriaMet}]}}
+      stored: {job web: {status.conditions: [{type: SuccessCriteriaMet}, {type: Complete}]}}
 
 indexes:
   controller: job
