@@ -42,8 +42,8 @@ class OwnerKeys:
     the controllers of other workloads nothing. For an orphan or a change of owner the ``others`` function of every
     controller is called.
 
-    ``reads`` returns what the controller reads of an object, as for ``View.memoize``: a change of anything else needs
-    no work. If ``reads`` is None, every change needs work.
+    ``reads`` returns what the controller reads of an object: a change of anything else needs no work.
+    If ``reads`` is None, every change needs work.
     """
 
     __slots__ = ("key", "kind", "others", "reads")
@@ -61,7 +61,7 @@ class OwnerKeys:
         view = new or old
         if view is not None and get_unchanged_owner(old, new) is not None:
             reads = self.reads
-            if reads is not None and old is not None and new is not None and old.memoize(reads) == new.memoize(reads):
+            if reads is not None and old is not None and new is not None and reads(old) == reads(new):
                 return ()
             key = self.key(view)
             return (key,) if key else ()

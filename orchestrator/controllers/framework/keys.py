@@ -64,7 +64,9 @@ def owner_keys(kind: Kind, reads: Callable[[View], object] | None = None) -> Own
     return OwnerKeys(kind.kind, lambda view: owner_key(view, kind), keys_for_change, reads)
 
 
-def workload_keys(kind: Kind, workloads: Callable[[], Cache], selector: SelectorReader) -> OwnerKeys:
+def workload_keys(
+    kind: Kind, workloads: Callable[[], Cache], selector: SelectorReader, reads: Callable[[View], object] | None = None
+) -> OwnerKeys:
     """Like ``owner_keys``; for an orphan also the keys of all workloads of ``kind`` whose selector matches it."""
 
     def keys_for_change(old: View | None, new: View | None) -> Iterable[str]:
@@ -74,7 +76,7 @@ def workload_keys(kind: Kind, workloads: Callable[[], Cache], selector: Selector
         matched.pop("", None)
         return matched
 
-    return OwnerKeys(kind.kind, lambda view: owner_key(view, kind), keys_for_change)
+    return OwnerKeys(kind.kind, lambda view: owner_key(view, kind), keys_for_change, reads)
 
 
 def owner_key(view: View, kind: Kind) -> str:

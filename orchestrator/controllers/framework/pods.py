@@ -113,6 +113,12 @@ def get_pod_info(view: View) -> PodInfo:
     return view.memoize(_derive_pod_info)
 
 
+def fingerprint_replica(view: View) -> tuple[object, ...]:
+    """The fields of a pod whose change can alter the plan or status of its workload. Its node and addresses cannot."""
+    pod_info = get_pod_info(view)
+    return view.meta, pod_info.phase, pod_info.ready_since if pod_info.ready else None
+
+
 def is_pod_active(view: View) -> bool:
     """Neither finished nor being deleted: such pods count as replicas."""
     return view.meta.deletionTimestamp is None and not get_pod_info(view).finished

@@ -33,7 +33,7 @@ from orchestrator.controllers.framework.ownership import (
 from orchestrator.controllers.framework.slow_start import create_pods
 from orchestrator.controllers.jobs.accounting import tally_ended_pods
 from orchestrator.controllers.jobs.backoff import JobBackoff, update_backoff
-from orchestrator.controllers.jobs.members import JobMembers
+from orchestrator.controllers.jobs.members import JobMembers, fingerprint_job_pod
 from orchestrator.controllers.jobs.plan import JobPlan, JobSnapshot, compute_job_status, is_only_progress, plan_job
 from orchestrator.controllers.jobs.pod import (
     TRACKING_FINALIZER,
@@ -75,10 +75,12 @@ class JobController(Controller, kind=JOBS):
         """The failures of each Job, by key; finished Jobs are removed."""
 
     def watches(self) -> list[WatchedKind]:
-        keys = TrackingKeys(workload_keys(JOBS, lambda: self.cache(JOBS), get_job_selector), self._members)
+        keys = workload_keys(JOBS, lambda: self.cache(JOBS), get_job_selector, fingerprint_job_pod)
         return [
             WatchedKind(JOBS, own_keys),
-            WatchedKind(PODS, keys, {ORPHANS: index_orphans, BY_TRACKING_JOB: index_tracked_pods}),
+            WatchedKind(
+                PODS, TrackingKeys(keys, self._members), {ORPHANS: index_orphans, BY_TRACKING_JOB: index_tracked_pods}
+            ),
             WatchedKind(PODS, _keys_if_tracked_orphan),
         ]
 

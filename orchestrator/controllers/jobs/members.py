@@ -80,6 +80,14 @@ class JobMembers(Dependents):
             self.shared_indexes.discard(index)
 
 
+def fingerprint_job_pod(pod: View) -> tuple[object, ...]:
+    """The fields of a pod whose change can alter the plan or status of its Job. Any detail of a pod's end can."""
+    pod_info = get_pod_info(pod)
+    if pod_info.finished or pod.deleting:
+        return pod.meta, pod.encoded.status
+    return pod.meta, pod_info.ready, _count_restarts(pod)
+
+
 def _count_restarts(pod: View) -> int:
     status = pod.status
     if status.get("phase") not in ("Running", "Pending"):

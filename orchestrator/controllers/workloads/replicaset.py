@@ -31,6 +31,7 @@ from orchestrator.controllers.framework.ownership import (
     plan_ownership,
 )
 from orchestrator.controllers.framework.pods import (
+    fingerprint_replica,
     get_pod_info,
     is_pod_active,
     is_pod_available,
@@ -165,7 +166,7 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         self._victims: DependentsTracker[VictimQueue] = DependentsTracker(PODS, self.caches)
 
     def watches(self) -> list[WatchedKind]:
-        keys = workload_keys(self.kind, lambda: self.cache(self.kind), _read_selector)
+        keys = workload_keys(self.kind, lambda: self.cache(self.kind), _read_selector, fingerprint_replica)
         return [
             WatchedKind(self.kind, own_keys),
             WatchedKind(PODS, TrackingKeys(keys, self._members, self._victims), {ORPHANS: index_orphans}),

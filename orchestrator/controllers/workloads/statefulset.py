@@ -6,6 +6,7 @@ before it creates any. Claims are kept unless the retention policy says otherwis
 """
 
 from collections.abc import Iterable
+from functools import partial
 from typing import Any, ClassVar
 
 from orchestrator.apimachinery.encoded import Object
@@ -26,7 +27,7 @@ from orchestrator.controllers.framework.ownership import (
     index_orphans,
     plan_ownership,
 )
-from orchestrator.controllers.framework.pods import PENDING, get_pod_info
+from orchestrator.controllers.framework.pods import PENDING, fingerprint_replica, get_pod_info
 from orchestrator.controllers.workloads.controller_revisions import extract_template
 from orchestrator.controllers.workloads.revision_writer import SyncedHistory, sync_history, truncate_history
 from orchestrator.controllers.workloads.statefulset_members import (
@@ -81,11 +82,11 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         """By key: the monotonic time from which the deleted claims of pending pods may be created again."""
 
     def watches(self) -> list[WatchedKind]:
-        keys = workload_keys(STATEFULSETS, lambda: self.cache(STATEFULSETS), read_selector)
+        keys = partial(workload_keys, STATEFULSETS, lambda: self.cache(STATEFULSETS), read_selector)
         return [
             WatchedKind(STATEFULSETS, own_keys, {BY_CLAIM_PREFIX: index_by_claim_prefix}),
-            WatchedKind(PODS, TrackingKeys(keys, self._members), {ORPHANS: index_orphans}),
-            WatchedKind(CONTROLLERREVISIONS, keys, {ORPHANS: index_orphans}),
+            WatchedKind(PODS, TrackingKeys(keys(fingerprint_replica), self._members), {ORPHANS: index_orphans}),
+            WatchedKind(CONTROLLERREVISIONS, keys(), {ORPHANS: index_orphans}),
             WatchedKind(PERSISTENTVOLUMECLAIMS, self._keys_for_volume_claim),
         ]
 
