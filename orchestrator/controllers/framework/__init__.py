@@ -13,6 +13,7 @@
 | ``dormant`` | loads a built-in controller when the first object of its kinds appears |
 | ``time_slice`` | measures the workers, and pauses them so that other components can run |
 | ``pace`` | keeps the reconciles of a busy key apart |
+| ``final_statuses`` | spares the reconcile after a workload's last status |
 | ``status_pacer`` | merges status updates that follow each other closely |
 | ``outcome`` | what a reconcile returns: done, requeue, retry |
 | ``freshness`` | delays a key until the caches contain its own writes |

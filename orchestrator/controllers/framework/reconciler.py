@@ -37,6 +37,7 @@ from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_i
 from orchestrator.client.subscription import no_keys
 from orchestrator.client.view import View
 from orchestrator.client.workqueue import BACKOFF_MAX_SECONDS, QueueStatistics, WorkItem, WorkQueue
+from orchestrator.controllers.framework.final_statuses import FinalStatuses
 from orchestrator.controllers.framework.freshness import STALE_SECONDS, FreshnessTracker
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
@@ -95,6 +96,7 @@ class Reconciler(Actor):
         self.caches: dict[str, Cache] = {}
         """The caches by the label of their kind."""
         self._freshness = FreshnessTracker(informers, self.kind, self.caches)
+        self._final_statuses = FinalStatuses()
         self._pace = Pace(self.pace_seconds, self._burst)
         self._reported_generations: dict[str, tuple[str, int]] = {}
         """By key: the uid and the generation that the status from this controller's ``plan`` describes."""
@@ -309,6 +311,7 @@ class Reconciler(Actor):
                 if key in self._refused_since:
                     self._requeue_after_refusal(key, refused_since)
             else:
+                self._final_statuses.forget(key)
                 self.queue.add_after(key, STALE_SECONDS, item.causes)
         finally:
             self.queue.done(key)

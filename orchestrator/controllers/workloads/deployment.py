@@ -17,7 +17,7 @@ from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.adoption import change_owners
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_key, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, owner_key, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     ORPHANS,
@@ -47,7 +47,7 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
 
     def watches(self) -> list[WatchedKind]:
         return [
-            WatchedKind(self.kind, own_keys),
+            WatchedKind(self.kind, self._final_statuses.list_own_keys),
             WatchedKind(
                 REPLICASETS,
                 workload_keys(self.kind, lambda: self.cache(self.kind), get_deployment_selector),
@@ -179,9 +179,12 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
     ) -> Outcome:
         """Write a changed status and a new ``revision`` annotation in one update, which keeps the generation."""
         if revision or status != deployment.status:
-            is_urgent = urgent or statuses.is_complete(deployment, status) or has_lost_availability(deployment, status)
+            is_complete = statuses.is_complete(deployment, status)
+            is_urgent = urgent or is_complete or has_lost_availability(deployment, status)
             if delay := self.status_pacer.compute_delay(deployment, status, is_urgent=is_urgent):
                 return requeue_after(delay)
+            if is_complete and statuses.reports_success(status):
+                self._final_statuses.expect(deployment, status)
             annotations = {revisions.REVISION: revision} if revision else None
             request = update_status(self.kind, deployment, status, annotations=annotations)
             failures = list_failed_writes(await self.write(key, self.kind, [request]))

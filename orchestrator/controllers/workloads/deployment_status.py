@@ -86,6 +86,11 @@ def is_complete(deployment: View, counts: Object) -> bool:
     )
 
 
+def reports_success(status: Object) -> bool:
+    """Whether the condition Progressing says that the rollout has ended."""
+    return (conditions.find(status["conditions"], "Progressing") or {}).get("reason") == NEW_AVAILABLE
+
+
 def has_deadline(deployment: View) -> bool:
     seconds = deployment.spec.get("progressDeadlineSeconds")
     return seconds is not None and seconds != NO_DEADLINE

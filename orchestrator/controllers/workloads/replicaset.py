@@ -18,7 +18,7 @@ from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.dependents import Dependents, DependentsTracker, TrackingKeys
-from orchestrator.controllers.framework.keys import WatchedKind, own_keys, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     ORPHANS,
@@ -168,7 +168,7 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
     def watches(self) -> list[WatchedKind]:
         keys = workload_keys(self.kind, lambda: self.cache(self.kind), _read_selector, fingerprint_replica)
         return [
-            WatchedKind(self.kind, own_keys),
+            WatchedKind(self.kind, self._final_statuses.list_own_keys),
             WatchedKind(PODS, TrackingKeys(keys, self._members, self._victims), {ORPHANS: index_orphans}),
         ]
 
@@ -255,9 +255,12 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         if failure is not None or not planned.create:
             status = set_failure_condition(status, failure, now)
         if status != owner.status and self.cache(self.kind).get_key(key) is owner:
-            is_urgent = failure is not None or _is_complete(status, owner) or has_lost_availability(owner, status)
+            is_complete = _is_complete(status, owner)
+            is_urgent = failure is not None or is_complete or has_lost_availability(owner, status)
             if delay := self.status_pacer.compute_delay(owner, status, is_urgent=is_urgent):
                 return requeue_after(delay)
+            if is_complete:
+                self._final_statuses.expect(owner, status)
             responses = await self.write(key, self.kind, [update_status(self.kind, owner, status)])
             # On a conflict the owner has changed, which triggers another reconcile: no back-off is needed.
             if list_failed_writes(responses) and responses[0].code not in (404, 409):

@@ -18,7 +18,7 @@ from orchestrator.client.view import View
 from orchestrator.controllers.framework.adoption import change_owners
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.dependents import DependentsTracker, TrackingKeys
-from orchestrator.controllers.framework.keys import WatchedKind, own_keys, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     ORPHANS,
@@ -55,7 +55,7 @@ from orchestrator.controllers.workloads.statefulset_pod import (
     read_statefulset_info,
     retention_owner_references,
 )
-from orchestrator.controllers.workloads.statefulset_status import compute_status, is_status_urgent
+from orchestrator.controllers.workloads.statefulset_status import compute_status, is_status_final, is_status_urgent
 
 CLAIM_DELAY_SECONDS = 5.0
 """How long the deleted claim of a pending pod stays absent. ``kubectl delete`` waits until it sees the name unused, and
@@ -84,7 +84,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
     def watches(self) -> list[WatchedKind]:
         keys = partial(workload_keys, STATEFULSETS, lambda: self.cache(STATEFULSETS), read_selector)
         return [
-            WatchedKind(STATEFULSETS, own_keys, {BY_CLAIM_PREFIX: index_by_claim_prefix}),
+            WatchedKind(STATEFULSETS, self._final_statuses.list_own_keys, {BY_CLAIM_PREFIX: index_by_claim_prefix}),
             WatchedKind(PODS, TrackingKeys(keys(fingerprint_replica), self._members), {ORPHANS: index_orphans}),
             WatchedKind(CONTROLLERREVISIONS, keys(), {ORPHANS: index_orphans}),
             WatchedKind(PERSISTENTVOLUMECLAIMS, self._keys_for_volume_claim),
@@ -330,6 +330,8 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             is_urgent = bool(failure) or is_status_urgent(owner, status)
             if delay := self.status_pacer.compute_delay(owner, status, is_urgent=is_urgent):
                 return requeue_after(delay)
+            if is_status_final(snapshot, status):
+                self._final_statuses.expect(owner, status)
             errors = list_failed_writes(
                 await self.write(key, STATEFULSETS, [update_status(STATEFULSETS, owner, status)])
             )

@@ -78,6 +78,12 @@ def is_status_urgent(owner: View, status: Object) -> bool:
     )
 
 
+def is_status_final(snapshot: StatefulSetSnapshot, status: Object) -> bool:
+    """Whether all replicas are available, and no revision has just become unused, which could end its retention."""
+    is_available = status["availableReplicas"] == status["replicas"] == snapshot.set_info.replicas
+    return bool(is_available and snapshot.current_revision == snapshot.update_revision)
+
+
 def _count_replicas(snapshot: StatefulSetSnapshot) -> dict[str, int]:
     pods = snapshot.pods
     return {
