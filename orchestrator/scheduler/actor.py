@@ -186,9 +186,10 @@ class Scheduler(Actor):
                 self._run_cycle()
                 self._metrics.cpu_seconds += time.thread_time() - cpu_before
             case BindingResults():
+                if self._batches_in_flight >= MAX_BATCHES:
+                    self._request_cycle()
                 self._batches_in_flight -= 1
                 self._on_binding_results(message)
-                self._request_cycle()
             case VolumesFailed():
                 self._on_volumes_failed(message)
                 self._request_cycle()
@@ -265,7 +266,7 @@ class Scheduler(Actor):
     def _apply_changes(self, engine: SchedulingEngine, now: float) -> None:
         for kind in WATCHED_KINDS:
             label = kind.label
-            if label not in self._caches:
+            if not self._changed_keys[label] or label not in self._caches:
                 continue
             cache, keys = self._caches[label], self._changed_keys[label]
             self._changed_keys[label] = {}
@@ -429,7 +430,7 @@ class Scheduler(Actor):
             self._recorder.event(
                 reference, WARNING, "FailedScheduling", f"binding rejected: {code}", action="Scheduling"
             )
-            self._changed_keys[PODS.label][key] = None
+            self._mark_changed(PODS.label, key)
         self._recorder.events(events)
 
     def _build_volume_requests(self, work: VolumeWork) -> list[Request]:

@@ -136,31 +136,27 @@ def _reduce_volume(volume: Object, pod: str) -> Object:
     return {key: volume[key] for key in ("persistentVolumeClaim", "image", *INLINE_DISKS) if key in volume}
 
 
-def shape_key(spec: Object, namespace: str, labels: Labels, default_selector: Object | None, pod: str = "") -> str:
-    """The cache key of a shape: pods that placement treats alike have the same key."""
-    return orjson.dumps(
-        [namespace, labels, placement_spec(spec, pod), default_selector], option=orjson.OPT_SORT_KEYS
-    ).decode()
+def shape_key(reduced: Object, namespace: str, labels: Labels, default_selector: Object | None) -> str:
+    """The cache key of a shape, which is equal for pods that placement treats alike. See ``build_shape``."""
+    return orjson.dumps([namespace, labels, reduced, default_selector], option=orjson.OPT_SORT_KEYS).decode()
 
 
-def shape_of(
-    spec: Object,
-    namespace: str,
-    labels: Labels,
-    default_selector: Object | None,
-    *,
-    pod: str = "",
-    spreading: DefaultSpreading = SYSTEM_SPREADING,
-) -> Shape:
+def shape_of(spec: Object, namespace: str, labels: Labels, default_selector: Object | None, *, pod: str = "") -> Shape:
     """The shape of a pod. ``default_selector`` selects the pods of its Service or workload; None if it has neither."""
-    reduced = placement_spec(spec, pod)
+    return build_shape(placement_spec(spec, pod), namespace, labels, default_selector, SYSTEM_SPREADING)
+
+
+def build_shape(
+    reduced: Object, namespace: str, labels: Labels, default_selector: Object | None, spreading: DefaultSpreading
+) -> Shape:
+    """Like ``shape_of``, for a result of ``placement_spec``."""
     constraints = read_spread_rules(reduced, namespace, labels)
     defaulted = not constraints and default_selector is not None
     if defaulted and default_selector is not None:
         constraints = spreading.spreads(default_selector, namespace, labels)
     requests = pod_requests(reduced)
     return Shape(
-        key=shape_key(spec, namespace, labels, default_selector, pod),
+        key=shape_key(reduced, namespace, labels, default_selector),
         namespace=namespace,
         labels=labels,
         spec=reduced,

@@ -9,7 +9,7 @@ from orchestrator.scheduler.constraints.siblings import SiblingIndex
 from orchestrator.scheduler.constraints.terms import SYSTEM_SPREADING
 from orchestrator.scheduler.framework import Profile
 from orchestrator.scheduler.pod_info import PodInfo
-from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, DeviceClaims, Shape, shape_key, shape_of
+from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, DeviceClaims, Shape, build_shape, placement_spec, shape_key
 
 MAX_SHAPES = 4096
 """The most shapes that are cached, about 3 KB each. The least recently used ones are dropped."""
@@ -48,13 +48,13 @@ class ShapeCache:
         return _add_device_claims(shape, info) if RESOURCE_CLAIMS in rest and not info.node else shape
 
     def _intern_shape(self, info: PodInfo, default: Object | None) -> Shape:
-        spec = info.spec if not info.node else {**info.spec, "nodeName": ""}
-        key = shape_key(spec, info.namespace, info.labels, default, info.name)
+        reduced = placement_spec(info.spec if not info.node else {**info.spec, "nodeName": ""}, info.name)
+        key = shape_key(reduced, info.namespace, info.labels, default)
         shape = self._interned.get(key)
         if shape is None:
             profile = self._profiles.get(info.scheduler or DEFAULT_SCHEDULER)
             spreading = profile.spreading if profile is not None else SYSTEM_SPREADING
-            shape = shape_of(spec, info.namespace, info.labels, default, pod=info.name, spreading=spreading)
+            shape = build_shape(reduced, info.namespace, info.labels, default, spreading)
             self._interned.put(key, shape, _measure_pod(info))
         return shape
 

@@ -3,10 +3,11 @@
 Each term has a ``key``, a canonical string: pods with equal terms share the counts that are kept for them.
 """
 
-import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
+
+import orjson
 
 from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
@@ -179,12 +180,12 @@ def build_pod_selector(
     namespaces: Iterable[str], namespace_selector: Object | None, selector: Object | None
 ) -> PodSelector:
     names = frozenset(namespaces)
-    texts = [json.dumps(obj, sort_keys=True) for obj in (namespace_selector, selector)]
+    texts = [orjson.dumps(obj, option=orjson.OPT_SORT_KEYS).decode() for obj in (namespace_selector, selector)]
     key = "\n".join([",".join(sorted(names)), *texts])
     return PodSelector(key, names, _parse_selector(texts[0]), _parse_selector(texts[1]))
 
 
 @bounded_cache(SELECTOR_CACHE)
 def _parse_selector(text: str) -> Selector | None:
-    obj = json.loads(text)
+    obj = orjson.loads(text)
     return None if obj is None else from_label_selector(obj)
