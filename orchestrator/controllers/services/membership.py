@@ -112,7 +112,7 @@ def find_affected_services(services: Cache, old: View | None, new: View | None) 
     """The keys of the Services whose endpoints a change of this pod affects."""
     view = new or old
     assert view is not None, "a change has a before or an after"
-    if old is not None and new is not None and not affects_endpoints(old, new):
+    if not affects_endpoints(old, new):
         return ()
     keys = services.find_selecting_keys(_read_selector, view)
     if old is not None and new is not None and old.meta.labels != new.meta.labels:
@@ -121,7 +121,9 @@ def find_affected_services(services: Cache, old: View | None, new: View | None) 
 
 
 def affects_endpoints(old: View | None, new: View | None) -> bool:
-    """Whether a change of a pod affects the endpoints of a Service."""
+    """Whether a change of a pod affects the endpoints of a Service. A pod without an address has none."""
+    if not ((old is not None and get_pod_info(old).ips) or (new is not None and get_pod_info(new).ips)):
+        return False
     if old is None or new is None:
         return True
     return (
