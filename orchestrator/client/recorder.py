@@ -22,7 +22,7 @@ from orchestrator.client import requests
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import EVENTS, Kind
-from orchestrator.client.protocol import Options, Request, ResponseDetail
+from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.view import View
 from orchestrator.occurrences import log_occurrence
 
@@ -268,7 +268,7 @@ class EventWriter(Actor):
             self._written_events.popitem(last=False)
         component, host = first.component or self._component, first.host or self._host
         event = build_event_object(first, name, component, host, len(equal_records), last_time)
-        return requests.create(EVENTS, event, namespace, options=Options(), want=ResponseDetail.REVISION)
+        return requests.create(EVENTS, event, namespace, want=ResponseDetail.REVISION)
 
     def _generate_name(self, record: EventRecord) -> str:
         """The object's name and the time, or a UUID if that is not a valid name, as in client-go."""

@@ -17,7 +17,7 @@ from orchestrator.client.cache import mark_metadata_index
 from orchestrator.client.kinds import JOBS, PODS
 from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
-from orchestrator.client.view import View
+from orchestrator.client.view import View, decode_metadata
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.dependents import DependentsTracker, TrackingKeys
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_key, workload_keys
@@ -186,7 +186,7 @@ class JobController(Controller, kind=JOBS):
                 if position < created:
                     self.event(JOBS, job, "FailedCreate", f"Error creating: {message}", warning=True)
             elif position < created and response.object is not None:
-                name = response.object.decode_metadata()["name"]
+                name = decode_metadata(response.object.metadata).name
                 self.event(JOBS, job, "SuccessfulCreate", f"Created pod: {name}")
             elif position >= created and not reason:
                 self.event(JOBS, job, "SuccessfulDelete", f"Deleted pod: {deleted[position - created].name}")

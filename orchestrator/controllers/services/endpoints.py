@@ -65,6 +65,7 @@ def plan_endpoints(
             return None
         kept_annotations = {name: value for name, value in existing.annotations.items() if name != OVER_CAPACITY}
         metadata = {**existing.metadata, "labels": labels, "annotations": {**kept_annotations, **annotations}}
+        metadata.pop("managedFields", None)  # The server keeps its own, and would have to check these.
     else:
         metadata = {"name": service.name, "namespace": service.namespace, "labels": labels, "annotations": annotations}
     metadata = {name: value for name, value in metadata.items() if value}

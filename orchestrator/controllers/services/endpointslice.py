@@ -276,6 +276,7 @@ def build_slice(service: View, family: str, ports: Ports, endpoints: list[Object
 
 def _build_updated_slice(view: View, service: View, endpoints: list[Object]) -> Object:
     metadata = {**view.metadata, "labels": _build_slice_labels(service)}
+    metadata.pop("managedFields", None)  # The server keeps its own, and would have to check these.
     return {**view.rest, "metadata": metadata, "endpoints": endpoints}
 
 

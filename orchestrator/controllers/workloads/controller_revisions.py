@@ -33,7 +33,7 @@ class RevisionHistory(msgspec.Struct, frozen=True):
 
     def build_requests(self, namespace: str) -> list[Request]:
         if self.create is not None:
-            return [create(CONTROLLERREVISIONS, self.create, namespace)]
+            return [create(CONTROLLERREVISIONS, self.create, namespace, want=ResponseDetail.REVISION)]
         if self.renumber is not None:
             view, number = self.renumber
             change = {"metadata": {"uid": view.uid}, "revision": number}

@@ -15,7 +15,7 @@ from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.client.kinds import PODS, REPLICASETS
 from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, update_status
-from orchestrator.client.view import View
+from orchestrator.client.view import View, decode_metadata
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.dependents import Dependents, DependentsTracker, TrackingKeys
 from orchestrator.controllers.framework.keys import WatchedKind, workload_keys
@@ -241,7 +241,7 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         for position in range(created):
             created_pod = responses[position].object
             if position not in failed_positions and created_pod is not None:
-                name = created_pod.decode_metadata()["name"]
+                name = decode_metadata(created_pod.metadata).name
                 self.event(self.kind, owner, "SuccessfulCreate", f"Created pod: {name}")
         for position, view in enumerate(planned.delete[:NAMED_REPLICAS], created):
             if position not in failed_positions:

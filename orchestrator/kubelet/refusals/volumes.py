@@ -120,6 +120,8 @@ async def _check_files(pod: Pod, volume: Object, sources: VolumeSources) -> None
             name = (item.get("resourceFieldRef") or {}).get("containerName")
             if name and pod.container(name) is None:
                 raise _build_refusal(f"container {name} not found")
+    if not paths:
+        return
     directories = {PurePosixPath(), *(parent for path in paths for parent in path.parents)}
     if conflicts := paths & directories:
         raise _build_refusal(f'invalid path: "{min(conflicts)}" would be both a file and a directory')
