@@ -6,7 +6,7 @@ MAX_KEYS = 4096
 """When more keys than this are remembered, those that have their whole burst again are forgotten."""
 BUILT_IN_BURST = 32
 """The burst of built-in controllers. It covers the rollout of a small workload, whose writes then have the order that
-they have in Kubernetes: for example, the Endpoints list a pod before its Deployment is available."""
+they have in Kubernetes."""
 
 
 class Pace:

@@ -12,9 +12,9 @@ from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
-from orchestrator.controllers.framework.pace import BUILT_IN_BURST
 from orchestrator.controllers.services.membership import (
     HEADLESS_LABEL,
+    SERVICE_BURST,
     WITH_SELECTOR,
     Entry,
     EntryTracker,
@@ -122,7 +122,7 @@ class EndpointsController(Controller, kind=SERVICES):
     """Maintains the Endpoints of each Service with a selector, and deletes the Endpoints of any deleted Service."""
 
     pace_seconds: ClassVar[float] = 0.5
-    _burst = BUILT_IN_BURST
+    _burst = SERVICE_BURST
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)

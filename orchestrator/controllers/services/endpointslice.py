@@ -21,10 +21,10 @@ from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.ownership import build_controller_reference
-from orchestrator.controllers.framework.pace import BUILT_IN_BURST
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.services.membership import (
     HEADLESS_LABEL,
+    SERVICE_BURST,
     WITH_SELECTOR,
     Entry,
     EntryTracker,
@@ -306,7 +306,7 @@ class EndpointSliceController(Controller, kind=SERVICES):
     """Maintains the slices of each Service with a selector."""
 
     pace_seconds: ClassVar[float] = 0.1
-    _burst = BUILT_IN_BURST
+    _burst = SERVICE_BURST
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)

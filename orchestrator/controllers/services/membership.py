@@ -14,6 +14,9 @@ from orchestrator.controllers.framework.pods import PodInfo, get_pod_info
 IPV4, IPV6 = "IPv4", "IPv6"
 HEADLESS_LABEL = "service.kubernetes.io/headless"
 WITH_SELECTOR = "with-selector"
+SERVICE_BURST = 22
+"""The burst of a Service. It covers the rollout of a small workload, so that the endpoints list a pod before its
+Deployment is available, as in Kubernetes. A pod causes two or four runs: its changes, and the events of the writes."""
 
 
 class ServiceMember(msgspec.Struct, frozen=True):
