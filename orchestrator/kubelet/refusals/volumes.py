@@ -1,7 +1,7 @@
 """The volumes that a kubelet cannot mount. The sources are ``pkg/volume`` and ``pkg/kubelet/volumemanager``."""
 
+import posixpath
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from pathlib import PurePosixPath
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import matches_terms
@@ -116,17 +116,19 @@ async def _check_files(pod: Pod, volume: Object, sources: VolumeSources) -> None
             collect_trust_anchors(source["clusterTrustBundle"], await sources.list_trust_bundles())
         body: Object = next((source[kind] for kind in FILE_SOURCES if kind in source), {})
         for item in () if body.get("optional") else body.get("items") or ():
-            paths.add(PurePosixPath(item["path"]))
+            paths.add(posixpath.normpath(item["path"]))
             name = (item.get("resourceFieldRef") or {}).get("containerName")
             if name and pod.container(name) is None:
                 raise _build_refusal(f"container {name} not found")
-    if not paths:
-        return
-    directories = {PurePosixPath(), *(parent for path in paths for parent in path.parents)}
-    if conflicts := paths & directories:
+    if conflicts := paths & {".", *(parent for path in paths for parent in _iter_parents(path))}:
         raise _build_refusal(f'invalid path: "{min(conflicts)}" would be both a file and a directory')
-    if any(has_long_name(str(path)) for path in paths):
+    if any(map(has_long_name, paths)):
         raise _build_refusal(f"invalid path: filenames must be less than or equal to {MAX_NAME_BYTES} characters")
+
+
+def _iter_parents(path: str) -> Iterator[str]:
+    while path := path.rpartition("/")[0]:
+        yield path
 
 
 async def _check_claim(pod: Pod, volume: Object, sources: VolumeSources, *, is_mounted: bool, is_mapped: bool) -> None:
