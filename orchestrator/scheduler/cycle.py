@@ -256,10 +256,10 @@ class SchedulingRun:
             if total[column] == -np.inf:
                 break
             columns.append(column)
-            for _, session in self._score_sessions:
-                session.placed(column)
             if len(columns) == count:
                 break
+            for _, session in self._score_sessions:
+                session.placed(column)
             if not self._update_after_placement(column, keys):
                 break
         return columns

@@ -102,7 +102,9 @@ class SoftSpreadSession:
         soft = [spread for spread in shape.spreads if not spread.hard]
         present = snapshot.present[: snapshot.size]
         self._participating = present if shape.spread_defaulted else labelled_nodes(soft, snapshot)
-        self._constraints = [SoftConstraint(spread, shape, snapshot, self._participating) for spread in soft]
+        # A topology that no node has adds to no score. This is usual for the default constraint on zones.
+        used = [spread for spread in soft if np.count_nonzero(snapshot.domains(spread.topology))]
+        self._constraints = [SoftConstraint(spread, shape, snapshot, self._participating) for spread in used]
         self._base = np.zeros(snapshot.size)
         for constraint in self._constraints:
             self._base += np.where(constraint.domains > 0, constraint.spread.max_skew - 1, 0)
