@@ -173,6 +173,10 @@ class WorkQueue:
     def __len__(self) -> int:
         return len(self._ready)
 
+    def count_workable(self) -> int:
+        """How many keys are ready or being worked on."""
+        return len(self._ready) + len(self._working)
+
     def list_running_seconds(self) -> list[float]:
         """How long the work on each key that is being worked on has lasted."""
         now = self._clock.monotonic()

@@ -275,8 +275,9 @@ class Reconciler(Actor):
             self._start_worker()
 
     def _start_worker(self) -> None:
-        """Called for each key that becomes ready, also when a cancelled worker returns its key to the queue."""
-        if self._synced and self._running_workers < self.workers and not self.context.is_ending:
+        """Called for each key that becomes ready. A worker that is between two keys takes that key itself."""
+        is_needed = self._running_workers < min(self.workers, self.queue.count_workable())
+        if is_needed and self._synced and not self.context.is_ending:
             self._running_workers += 1
             self.context.task(self._run_worker(), "worker")
 
@@ -295,6 +296,8 @@ class Reconciler(Actor):
                         await asyncio.tasks.sleep(0)
         finally:
             self._running_workers -= 1
+            if len(self.queue):  # This worker was cancelled.
+                self._start_worker()
 
     async def _reconcile_or_defer(self, item: WorkItem) -> None:
         """Reconcile one key, or put it back when it is too early or the caches are stale."""
