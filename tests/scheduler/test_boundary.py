@@ -27,7 +27,7 @@ def is_bad(*arguments):
     ("owner", "function", "cpu"),
     [
         (actor, "read_pod_info", "1"),
-        (shapes, "shape_of", "1"),
+        (shapes, "build_shape", "1"),
         (engine, "SchedulingRun", "1"),
         (engine.SchedulingEngine, "_assume_pod", "1"),
         (preemption, "find_preemption", "5"),
@@ -81,7 +81,7 @@ async def test_a_waiting_pod_does_not_suspend_the_object_whose_event_it_evaluate
         assert [report.partition(" in ")[0] for report in contained_exceptions] == ["Pod default/bad"]
 
 
-@pytest.mark.parametrize(("owner", "function"), [(actor, "read_pod_info"), (shapes, "shape_of")])
+@pytest.mark.parametrize(("owner", "function"), [(actor, "read_pod_info"), (shapes, "build_shape")])
 async def test_a_bound_pod_keeps_its_room_until_it_is_deleted(monkeypatch, contained_exceptions, owner, function):
     Plant(monkeypatch, owner, function, is_bad)
     async with start_scheduler() as harness:
