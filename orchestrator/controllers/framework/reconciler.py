@@ -37,6 +37,7 @@ from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_i
 from orchestrator.client.subscription import no_keys
 from orchestrator.client.view import View
 from orchestrator.client.workqueue import BACKOFF_MAX_SECONDS, QueueStatistics, WorkItem, WorkQueue
+from orchestrator.controllers.framework.final_statuses import FinalStatuses
 from orchestrator.controllers.framework.freshness import STALE_SECONDS, FreshnessTracker
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
@@ -87,8 +88,6 @@ class Reconciler(Actor):
     _burst: ClassVar[int] = 0
     """How often in a row a key is exempt from ``pace_seconds``, unless the controller is under load."""
     _cache_scopes: ClassVar[Scopes | None] = None
-    status_interval_seconds: ClassVar[float] = 0.0
-    """Minimum time between two status updates of one key under load, for a controller that uses ``status_pacer``."""
 
     def __init__(self, client: Client, informers: Informers, recorder: EventRecorder | None = None) -> None:
         self.client = client
@@ -97,6 +96,7 @@ class Reconciler(Actor):
         self.caches: dict[str, Cache] = {}
         """The caches by the label of their kind."""
         self._freshness = FreshnessTracker(informers, self.kind, self.caches)
+        self._final_statuses = FinalStatuses()
         self._pace = Pace(self.pace_seconds, self._burst)
         self._reported_generations: dict[str, tuple[str, int]] = {}
         """By key: the uid and the generation that the status from this controller's ``plan`` describes."""
@@ -212,7 +212,7 @@ class Reconciler(Actor):
     async def start(self) -> None:
         self.queue = WorkQueue(self.context.clock, self._start_worker)
         self._time_slice = TimeSlice(self.context.clock)
-        self.status_pacer = StatusPacer(self.context.clock, self.status_interval_seconds)
+        self.status_pacer = StatusPacer(self.context.clock, self.queue.cancel_delay)
         register_component(self)
         self.context.system.clock_jumps.add_listener(self._handle_clock_jump)
         self._catching_up = self.informers.is_subscribed(self.context.ref)
@@ -275,8 +275,9 @@ class Reconciler(Actor):
             self._start_worker()
 
     def _start_worker(self) -> None:
-        """Called for each key that becomes ready, also when a cancelled worker returns its key to the queue."""
-        if self._synced and self._running_workers < self.workers and not self.context.is_ending:
+        """Called for each key that becomes ready. A worker that is between two keys takes that key itself."""
+        is_needed = self._running_workers < min(self.workers, self.queue.count_workable())
+        if is_needed and self._synced and not self.context.is_ending:
             self._running_workers += 1
             self.context.task(self._run_worker(), "worker")
 
@@ -295,6 +296,8 @@ class Reconciler(Actor):
                         await asyncio.tasks.sleep(0)
         finally:
             self._running_workers -= 1
+            if len(self.queue):  # This worker was cancelled.
+                self._start_worker()
 
     async def _reconcile_or_defer(self, item: WorkItem) -> None:
         """Reconcile one key, or put it back when it is too early or the caches are stale."""
@@ -311,6 +314,7 @@ class Reconciler(Actor):
                 if key in self._refused_since:
                     self._requeue_after_refusal(key, refused_since)
             else:
+                self._final_statuses.forget(key)
                 self.queue.add_after(key, STALE_SECONDS, item.causes)
         finally:
             self.queue.done(key)

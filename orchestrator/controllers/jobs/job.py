@@ -1,7 +1,7 @@
 """Job: runs pods until ``spec.completions`` of them have succeeded, or until a limit is reached.
 
 Every pod has a finalizer until the status counts it, so that a crash neither loses a pod nor counts it twice. A result
-is written in two steps: first the condition that announces it, then, when all pods have ended, the final one.
+has two conditions: one announces it, and the final one is added when all pods have ended.
 """
 
 import math
@@ -17,7 +17,7 @@ from orchestrator.client.cache import mark_metadata_index
 from orchestrator.client.kinds import JOBS, PODS
 from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
-from orchestrator.client.view import View
+from orchestrator.client.view import View, decode_metadata
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.dependents import DependentsTracker, TrackingKeys
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_key, workload_keys
@@ -33,8 +33,8 @@ from orchestrator.controllers.framework.ownership import (
 from orchestrator.controllers.framework.slow_start import create_pods
 from orchestrator.controllers.jobs.accounting import tally_ended_pods
 from orchestrator.controllers.jobs.backoff import JobBackoff, update_backoff
-from orchestrator.controllers.jobs.members import JobMembers
-from orchestrator.controllers.jobs.plan import JobPlan, JobSnapshot, compute_job_status, plan_job
+from orchestrator.controllers.jobs.members import JobMembers, fingerprint_job_pod
+from orchestrator.controllers.jobs.plan import JobPlan, JobSnapshot, compute_job_status, is_only_progress, plan_job
 from orchestrator.controllers.jobs.pod import (
     TRACKING_FINALIZER,
     JobInfo,
@@ -75,10 +75,12 @@ class JobController(Controller, kind=JOBS):
         """The failures of each Job, by key; finished Jobs are removed."""
 
     def watches(self) -> list[WatchedKind]:
-        keys = TrackingKeys(workload_keys(JOBS, lambda: self.cache(JOBS), get_job_selector), self._members)
+        keys = workload_keys(JOBS, lambda: self.cache(JOBS), get_job_selector, fingerprint_job_pod)
         return [
             WatchedKind(JOBS, own_keys),
-            WatchedKind(PODS, keys, {ORPHANS: index_orphans, BY_TRACKING_JOB: index_tracked_pods}),
+            WatchedKind(
+                PODS, TrackingKeys(keys, self._members), {ORPHANS: index_orphans, BY_TRACKING_JOB: index_tracked_pods}
+            ),
             WatchedKind(PODS, _keys_if_tracked_orphan),
         ]
 
@@ -89,6 +91,7 @@ class JobController(Controller, kind=JOBS):
         if job is None or is_job_finished(job):
             self._backoffs.pop(key, None)
             self._members.forget(key)
+            self.status_pacer.forget(key)
             self.queue.cancel_delay(key)
             return await self._remove_finalizers(key, self.cache(PODS).by_index(BY_TRACKING_JOB, key))
         job_info = job.memoize(read_job_info)
@@ -183,7 +186,7 @@ class JobController(Controller, kind=JOBS):
                 if position < created:
                     self.event(JOBS, job, "FailedCreate", f"Error creating: {message}", warning=True)
             elif position < created and response.object is not None:
-                name = response.object.decode_metadata()["name"]
+                name = decode_metadata(response.object.metadata).name
                 self.event(JOBS, job, "SuccessfulCreate", f"Created pod: {name}")
             elif position >= created and not reason:
                 self.event(JOBS, job, "SuccessfulDelete", f"Deleted pod: {deleted[position - created].name}")
@@ -194,11 +197,17 @@ class JobController(Controller, kind=JOBS):
     async def _write_status(
         self, key: str, job: View, snapshot: JobSnapshot, planned: JobPlan, *, plan_failed: bool
     ) -> str:
-        """Write a changed status. Returns the message if it was refused, or ""."""
+        """Write a changed status, or have it wait. Returns the message if it was refused, or ""."""
         status = compute_job_status(
             snapshot, JobPlan(result=planned.result, can_finish=planned.can_finish) if plan_failed else planned
         )
         if status == job.status:
+            return ""
+        if "startTime" in status and (waiting := self.status_pacer.find_waiting_status(job)):
+            status["startTime"] = waiting.get("startTime", status["startTime"])
+        is_urgent = plan_failed or not is_only_progress(snapshot, status)
+        if delay := self.status_pacer.compute_delay(job, status, is_urgent=is_urgent):
+            planned.requeue_within(delay)
             return ""
         failures = list_failed_writes(await self.write(key, JOBS, [update_status(JOBS, job, status)]))
         if failures:

@@ -21,10 +21,10 @@ from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.ownership import build_controller_reference
-from orchestrator.controllers.framework.pace import BUILT_IN_BURST
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.services.membership import (
     HEADLESS_LABEL,
+    SERVICE_BURST,
     WITH_SELECTOR,
     Entry,
     EntryTracker,
@@ -276,6 +276,7 @@ def build_slice(service: View, family: str, ports: Ports, endpoints: list[Object
 
 def _build_updated_slice(view: View, service: View, endpoints: list[Object]) -> Object:
     metadata = {**view.metadata, "labels": _build_slice_labels(service)}
+    metadata.pop("managedFields", None)  # The server keeps its own, and would have to check these.
     return {**view.rest, "metadata": metadata, "endpoints": endpoints}
 
 
@@ -305,7 +306,7 @@ class EndpointSliceController(Controller, kind=SERVICES):
     """Maintains the slices of each Service with a selector."""
 
     pace_seconds: ClassVar[float] = 0.1
-    _burst = BUILT_IN_BURST
+    _burst = SERVICE_BURST
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)

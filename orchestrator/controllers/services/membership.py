@@ -14,6 +14,9 @@ from orchestrator.controllers.framework.pods import PodInfo, get_pod_info
 IPV4, IPV6 = "IPv4", "IPv6"
 HEADLESS_LABEL = "service.kubernetes.io/headless"
 WITH_SELECTOR = "with-selector"
+SERVICE_BURST = 22
+"""The burst of a Service. It covers the rollout of a small workload, so that the endpoints list a pod before its
+Deployment is available, as in Kubernetes. A pod causes two or four runs: its changes, and the events of the writes."""
 
 
 class ServiceMember(msgspec.Struct, frozen=True):
@@ -112,7 +115,7 @@ def find_affected_services(services: Cache, old: View | None, new: View | None) 
     """The keys of the Services whose endpoints a change of this pod affects."""
     view = new or old
     assert view is not None, "a change has a before or an after"
-    if old is not None and new is not None and not affects_endpoints(old, new):
+    if not affects_endpoints(old, new):
         return ()
     keys = services.find_selecting_keys(_read_selector, view)
     if old is not None and new is not None and old.meta.labels != new.meta.labels:
@@ -121,7 +124,9 @@ def find_affected_services(services: Cache, old: View | None, new: View | None) 
 
 
 def affects_endpoints(old: View | None, new: View | None) -> bool:
-    """Whether a change of a pod affects the endpoints of a Service."""
+    """Whether a change of a pod affects the endpoints of a Service. A pod without an address has none."""
+    if not ((old is not None and get_pod_info(old).ips) or (new is not None and get_pod_info(new).ips)):
+        return False
     if old is None or new is None:
         return True
     return (

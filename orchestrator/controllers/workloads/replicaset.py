@@ -15,10 +15,10 @@ from orchestrator.apimachinery.selectors import Selector, from_label_selector
 from orchestrator.client.kinds import PODS, REPLICASETS
 from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, update_status
-from orchestrator.client.view import View
+from orchestrator.client.view import View, decode_metadata
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.dependents import Dependents, DependentsTracker, TrackingKeys
-from orchestrator.controllers.framework.keys import WatchedKind, own_keys, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     ORPHANS,
@@ -31,6 +31,7 @@ from orchestrator.controllers.framework.ownership import (
     plan_ownership,
 )
 from orchestrator.controllers.framework.pods import (
+    fingerprint_replica,
     get_pod_info,
     is_pod_active,
     is_pod_available,
@@ -158,7 +159,6 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
     """Creates and deletes the pods of ReplicaSets."""
 
     workers: ClassVar[int] = 64
-    status_interval_seconds: ClassVar[float] = 0.05
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
@@ -166,9 +166,9 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         self._victims: DependentsTracker[VictimQueue] = DependentsTracker(PODS, self.caches)
 
     def watches(self) -> list[WatchedKind]:
-        keys = workload_keys(self.kind, lambda: self.cache(self.kind), _read_selector)
+        keys = workload_keys(self.kind, lambda: self.cache(self.kind), _read_selector, fingerprint_replica)
         return [
-            WatchedKind(self.kind, own_keys),
+            WatchedKind(self.kind, self._final_statuses.list_own_keys),
             WatchedKind(PODS, TrackingKeys(keys, self._members, self._victims), {ORPHANS: index_orphans}),
         ]
 
@@ -241,7 +241,7 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         for position in range(created):
             created_pod = responses[position].object
             if position not in failed_positions and created_pod is not None:
-                name = created_pod.decode_metadata()["name"]
+                name = decode_metadata(created_pod.metadata).name
                 self.event(self.kind, owner, "SuccessfulCreate", f"Created pod: {name}")
         for position, view in enumerate(planned.delete[:NAMED_REPLICAS], created):
             if position not in failed_positions:
@@ -255,9 +255,12 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         if failure is not None or not planned.create:
             status = set_failure_condition(status, failure, now)
         if status != owner.status and self.cache(self.kind).get_key(key) is owner:
-            is_urgent = failure is not None or _is_complete(status, owner) or has_lost_availability(owner, status)
-            if delay := self.status_pacer.compute_delay(key, is_urgent=is_urgent):
+            is_complete = _is_complete(status, owner)
+            is_urgent = failure is not None or is_complete or has_lost_availability(owner, status)
+            if delay := self.status_pacer.compute_delay(owner, status, is_urgent=is_urgent):
                 return requeue_after(delay)
+            if is_complete:
+                self._final_statuses.expect(owner, status)
             responses = await self.write(key, self.kind, [update_status(self.kind, owner, status)])
             # On a conflict the owner has changed, which triggers another reconcile: no back-off is needed.
             if list_failed_writes(responses) and responses[0].code not in (404, 409):

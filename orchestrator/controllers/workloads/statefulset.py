@@ -6,6 +6,7 @@ before it creates any. Claims are kept unless the retention policy says otherwis
 """
 
 from collections.abc import Iterable
+from functools import partial
 from typing import Any, ClassVar
 
 from orchestrator.apimachinery.encoded import Object
@@ -17,7 +18,7 @@ from orchestrator.client.view import View
 from orchestrator.controllers.framework.adoption import change_owners
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.dependents import DependentsTracker, TrackingKeys
-from orchestrator.controllers.framework.keys import WatchedKind, own_keys, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     ORPHANS,
@@ -26,7 +27,7 @@ from orchestrator.controllers.framework.ownership import (
     index_orphans,
     plan_ownership,
 )
-from orchestrator.controllers.framework.pods import PENDING, get_pod_info
+from orchestrator.controllers.framework.pods import PENDING, fingerprint_replica, get_pod_info
 from orchestrator.controllers.workloads.controller_revisions import extract_template
 from orchestrator.controllers.workloads.revision_writer import SyncedHistory, sync_history, truncate_history
 from orchestrator.controllers.workloads.statefulset_members import (
@@ -54,7 +55,7 @@ from orchestrator.controllers.workloads.statefulset_pod import (
     read_statefulset_info,
     retention_owner_references,
 )
-from orchestrator.controllers.workloads.statefulset_status import compute_status, is_status_urgent
+from orchestrator.controllers.workloads.statefulset_status import compute_status, is_status_final, is_status_urgent
 
 CLAIM_DELAY_SECONDS = 5.0
 """How long the deleted claim of a pending pod stays absent. ``kubectl delete`` waits until it sees the name unused, and
@@ -81,11 +82,11 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         """By key: the monotonic time from which the deleted claims of pending pods may be created again."""
 
     def watches(self) -> list[WatchedKind]:
-        keys = workload_keys(STATEFULSETS, lambda: self.cache(STATEFULSETS), read_selector)
+        keys = partial(workload_keys, STATEFULSETS, lambda: self.cache(STATEFULSETS), read_selector)
         return [
-            WatchedKind(STATEFULSETS, own_keys, {BY_CLAIM_PREFIX: index_by_claim_prefix}),
-            WatchedKind(PODS, TrackingKeys(keys, self._members), {ORPHANS: index_orphans}),
-            WatchedKind(CONTROLLERREVISIONS, keys, {ORPHANS: index_orphans}),
+            WatchedKind(STATEFULSETS, self._final_statuses.list_own_keys, {BY_CLAIM_PREFIX: index_by_claim_prefix}),
+            WatchedKind(PODS, TrackingKeys(keys(fingerprint_replica), self._members), {ORPHANS: index_orphans}),
+            WatchedKind(CONTROLLERREVISIONS, keys(), {ORPHANS: index_orphans}),
             WatchedKind(PERSISTENTVOLUMECLAIMS, self._keys_for_volume_claim),
         ]
 
@@ -127,7 +128,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             return await change_owners(self, key, PODS, owner, OwnershipClaim(adopted, claimed.release))
         synced = await sync_history(self, key, owner, wanted.selector)
         update = synced.history.name
-        current = owner.status.get("currentRevision") or update
+        current = (self.status_pacer.find_waiting_status(owner) or owner.status).get("currentRevision") or update
         if synced.find_revision(current) is None:
             current = update
         snapshot = StatefulSetSnapshot(wanted, pods, current, update, pods.now)
@@ -326,10 +327,11 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
     ) -> Outcome:
         status = compute_status(owner, snapshot, StatefulSetPlan() if failure else planned, collisions)
         if status != owner.status:
-            if delay := self.status_pacer.compute_delay(
-                key, is_urgent=bool(failure) or is_status_urgent(owner, status)
-            ):
+            is_urgent = bool(failure) or is_status_urgent(owner, status)
+            if delay := self.status_pacer.compute_delay(owner, status, is_urgent=is_urgent):
                 return requeue_after(delay)
+            if is_status_final(snapshot, status):
+                self._final_statuses.expect(owner, status)
             errors = list_failed_writes(
                 await self.write(key, STATEFULSETS, [update_status(STATEFULSETS, owner, status)])
             )

@@ -19,13 +19,14 @@ pods:
         delete * InternalError: [retry]
         delete * NotFound: []
     a pod keeps its finalizer until the status lists it:
+      job web: {spec.completions: 2}
       pod a: {status.phase: Succeeded, finalizers: [batch.kubernetes.io/job-tracking, example.com/hold]}
       stored:
         job web: {status.uncountedTerminatedPods: {succeeded: [pod-a], failed: null}}
         pod a: {finalizers: [example.com/hold]}
       refused: {update * Conflict: [retry], patch * Conflict: [retry]}
     a listed pod is not listed again:
-      job web: {status.uncountedTerminatedPods.succeeded: [pod-a]}
+      job web: {spec.completions: 2, status.uncountedTerminatedPods.succeeded: [pod-a]}
       pod a: &succeeded {status.phase: Succeeded}
       stored: {job web: {status: {uncountedTerminatedPods: {succeeded: [pod-a]}, succeeded: null}}}
     only the pods of an earlier Job are let go: {pod a: {}, pod b: {owner: job web old}, expect: [patch pod b]}
@@ -85,6 +86,27 @@ status:
       job web: {conditions: {SuccessCriteriaMet: true}}
       expect: [patch pod a, delete pod a, SuccessfulDelete, update job web/status]
 
+finish:
+  controller: job
+  given: {job web: {status.startTime: now}, pod: *tracked}
+  cases:
+    the final status counts the last pod before that pod loses its finalizer:
+      pod a: *succeeded
+      expect: [update job web/status, Completed, patch pod a]
+      stored: &counted {job web: {status.succeeded: 1, status.uncountedTerminatedPods.succeeded: null}}
+      refused: {update * Conflict: [retry]}
+    the final status counts listed and new failures once:
+      job web: {spec.backoffLimit: 1, status: {failed: 1, uncountedTerminatedPods: {failed: [pod-a]}}}
+      pod a: {status.phase: Failed}
+      pod b: {status.phase: Failed}
+      expect: [update job web/status, BackoffLimitExceeded, patch pod a, patch pod b]
+      stored: {job web: {status.failed: 3, status.uncountedTerminatedPods.failed: null}}
+    a finalizer that outlasts the final status is removed without counting:
+      job web: {status.succeeded: 1, conditions: {SuccessCriteriaMet: true, Complete: true}}
+      pod a: *succeeded
+      expect: [patch pod a]
+      stored: *counted
+
 results:
   controller: job
   ignore: [update job web/status, patch pod *]
@@ -126,11 +148,11 @@ results:
           - {name: main, state: {terminated: {exitCode: 1}}}
           - {name: other, state: {terminated: {exitCode: 2}}}
         conditions: {DisruptionTarget: false, PodScheduled: true}
-      stored: {job web: {status.conditions: [{message: "* rule at index 2"}]}}
+      stored: {job web: {status.conditions: [{message: "* rule at index 2"}, {type: Failed}]}}
     failure rules do not apply to a succeeded pod:
       job web: {spec.podFailurePolicy.rules: [{action: FailJob, onPodConditions: [{type: DisruptionTarget}]}]}
       pod a: {status.phase: Succeeded, conditions: {DisruptionTarget: true}}
-      stored: {job web: {status.conditions: [{type: SuccessCriteriaMet}]}}
+      stored: {job web: {status.conditions: [{type: SuccessCriteriaMet}, {type: Complete}]}}
 
 indexes:
   controller: job
