@@ -54,7 +54,7 @@ def token_volume_name(namespace: str, account: str) -> str:
 def _mount_token(spec: Object, namespace: str, account: str) -> None:
     volumes = spec.get("volumes") or []
     name = next((name for volume in volumes if (name := volume.get("name") or "").startswith("kube-api-access-")), "")
-    needed = False
+    has_volume, name, needed = bool(name), name or token_volume_name(namespace, account), False
     for kind in ("initContainers", "containers"):
         containers = spec.get(kind)
         if not containers:
@@ -66,11 +66,11 @@ def _mount_token(spec: Object, namespace: str, account: str) -> None:
                 finished.append(container)
                 continue
             needed = True
-            mount = {"name": name or token_volume_name(namespace, account), "readOnly": True, "mountPath": MOUNT_PATH}
+            mount = {"name": name, "readOnly": True, "mountPath": MOUNT_PATH}
             finished.append(container | {"volumeMounts": [*mounts, mount]})
         spec[kind] = finished
-    if needed and not name:
-        spec["volumes"] = [*volumes, build_token_volume(token_volume_name(namespace, account))]
+    if needed and not has_volume:
+        spec["volumes"] = [*volumes, build_token_volume(name)]
 
 
 def build_token_volume(name: str) -> Object:

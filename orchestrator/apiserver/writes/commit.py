@@ -193,8 +193,8 @@ def _get_uncommitted_result(write: Write) -> EncodedObject | None:
 
 def _attach_cause(write: Write) -> Change:
     """The change with its cause, which the store keeps beside the revision."""
-    assert write.change is not None
     change, call = write.change, write.call
+    assert change is not None
     assert write.collector is not None
     cause = encode_cause(write.collector.trace, write.actor or call.identity.user, call.request.cause)
     return Change(change.key, change.parts, change.expect, change.fields, change.lease, cause)

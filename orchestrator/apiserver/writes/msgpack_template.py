@@ -59,9 +59,8 @@ class PathStep(msgspec.Struct, frozen=True):
     """The nested fields to follow within this field's value; empty if the value itself is the string to extract."""
     in_list: bool
     """Whether the field is a list, so that ``children`` applies to each of its elements."""
-    path_count: int
-    """The number of paths given to ``compile_paths`` that pass through this field. If the field is absent,
-    ``extract_placeholders`` appends that many empty strings."""
+    blanks: tuple[str, ...]
+    """What is extracted if the field is absent: "" for each path that passes through this field."""
 
 
 def compile_paths(paths: Sequence[Sequence[str]]) -> tuple[PathStep, ...]:
@@ -74,7 +73,8 @@ def compile_paths(paths: Sequence[Sequence[str]]) -> tuple[PathStep, ...]:
         else:
             groups.append((path[0], in_list, [path[2:] if in_list else path[1:]]))
     return tuple(
-        PathStep(name, compile_paths(rest) if any(rest) else (), in_list, len(rest)) for name, in_list, rest in groups
+        PathStep(name, compile_paths(rest) if any(rest) else (), in_list, ("",) * len(rest))
+        for name, in_list, rest in groups
     )
 
 
@@ -87,21 +87,21 @@ def extract_placeholders(value: Any, steps: tuple[PathStep, ...], placeholders: 
     if value.__class__ is not dict:
         return False
     for step in steps:
-        child = value.get(step.name)
-        if child.__class__ is str and not step.children:
-            placeholders.append(child)
-            value[step.name] = "" if child else None
-        elif child is None and step.name not in value:
-            placeholders += ("",) * step.path_count
+        name = step.name
+        if name not in value:
+            placeholders += step.blanks
         elif not step.children:
-            return False
-        elif not step.in_list:
-            if not extract_placeholders(child, step.children, placeholders):
+            if type(text := value[name]) is not str:
                 return False
-        elif child.__class__ is not list:
+            placeholders.append(text)
+            value[name] = "" if text else None
+        elif not step.in_list:
+            if not extract_placeholders(value[name], step.children, placeholders):
+                return False
+        elif type(value[name]) is not list:
             return False
         else:
-            for item in child:
+            for item in value[name]:
                 if not extract_placeholders(item, step.children, placeholders):
                     return False
     return True

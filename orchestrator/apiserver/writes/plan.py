@@ -86,8 +86,8 @@ def is_too_large_for_loop(write: Write, current: Value | None) -> bool:
     """Whether the sizes of the body and of the ``current`` object alone make the write a heavy one."""
     body = write.call.request.body
     cost = len(body) * BODY_MICROSECONDS_PER_BYTE + body.count(b"\x80\x80") * EMPTY_PAIR_MICROSECONDS
-    if current is not None:
-        cost += sum(map(len, current.parts)) * STORED_MICROSECONDS_PER_BYTE
+    for part in () if current is None else current.parts:
+        cost += len(part) * STORED_MICROSECONDS_PER_BYTE
     return cost > LOOP_MICROSECONDS
 
 

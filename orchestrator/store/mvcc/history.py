@@ -395,9 +395,9 @@ def count_new_bytes(record: ChangeRecord) -> int:
 
 
 def _count_unshared_bytes(parts: Parts, others: Parts) -> int:
-    total = 0
-    for position, part in enumerate(parts):
-        if position >= len(others) or part is not others[position]:
+    total, remaining = 0, iter(others)
+    for part in parts:
+        if part is not next(remaining, None):
             total += len(part)
     return total
 
