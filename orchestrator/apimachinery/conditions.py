@@ -8,7 +8,10 @@ from orchestrator.apimachinery.timestamps import rfc3339
 
 
 def find(conditions: Sequence[Object], type: str) -> Object | None:
-    return next((condition for condition in conditions if condition.get("type") == type), None)
+    for condition in conditions:
+        if condition.get("type") == type:
+            return condition
+    return None
 
 
 def read_status(obj: Object) -> Object:

@@ -42,6 +42,7 @@ RETRIED_CODES = (404, 409)
 """The status codes after which a record is written once more: its Event has expired, or its name was taken."""
 MAX_RECORDS_PER_MESSAGE = 512
 """The most Event records in one ``EventRecords`` message. The scheduler reports bound pods in such groups."""
+MAX_NAME_CHARACTERS = 253
 MAX_MESSAGE_CHARACTERS = 1024
 """The API's limit for the message of an Event."""
 NORMAL = "Normal"
@@ -273,7 +274,9 @@ class EventWriter(Actor):
     def _generate_name(self, record: EventRecord) -> str:
         """The object's name and the time, or a UUID if that is not a valid name, as in client-go."""
         name = f"{record.about.name}.{record.time:x}"
-        return str(UUID(int=self.context.random.getrandbits(128), version=4)) if check_dns_subdomain(name) else name
+        if len(name) > MAX_NAME_CHARACTERS or check_dns_subdomain(record.about.name):
+            return str(UUID(int=self.context.random.getrandbits(128), version=4))
+        return name
 
 
 def _log_eviction(record: EventRecord) -> None:

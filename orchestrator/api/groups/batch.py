@@ -10,7 +10,7 @@ from orchestrator.api.groups.core.warnings import make_template_warning_collecto
 from orchestrator.api.groups.job_policies import validate_failure_policy, validate_success_policy
 from orchestrator.api.groups.job_status import validate_job_status
 from orchestrator.api.groups.workload_rules import WorkloadRules, default_stored_labels
-from orchestrator.api.groups.workload_validation import is_invalid_selector, validate_non_negative
+from orchestrator.api.groups.workload_validation import misses_labels, validate_non_negative
 from orchestrator.api.pod.defaults import default_template
 from orchestrator.api.pod.validation import MAX_INT32, validate_template
 from orchestrator.api.ratcheting import ratchet
@@ -39,7 +39,7 @@ from orchestrator.apimachinery.field import (
 )
 from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
-from orchestrator.apimachinery.selectors import format_selector, from_label_selector, validate_label_selector
+from orchestrator.apimachinery.selectors import format_selector, validate_label_selector
 from orchestrator.apimachinery.timestamps import format_age, format_short_duration, parse_time
 
 _SPEC = Path("spec")
@@ -217,7 +217,7 @@ def validate_job(obj: Object) -> list[FieldError]:
         errors.append(required(_SPEC.child("selector")))
     errors.extend(validate_label_selector(selector, _SPEC.child("selector")))
     labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels")
-    if not is_invalid_selector(selector) and not from_label_selector(selector).matches(labels):
+    if misses_labels(selector, labels):
         text = "`selector` does not match template `labels`"
         errors.append(invalid(_SPEC.child("template", "metadata", "labels"), labels, text))
     return errors
@@ -264,7 +264,7 @@ def _validate_generated_selector(obj: Object) -> list[FieldError]:
     errors = [
         invalid(path.key(key), labels, f"must be '{value}'") for key, value in identity.items() if labels[key] != value
     ]
-    if not is_invalid_selector(spec["selector"]) and not from_label_selector(spec["selector"]).matches(identity):
+    if misses_labels(spec["selector"], identity):
         errors.append(invalid(_SPEC.child("selector"), spec["selector"], "`selector` not auto-generated"))
     return errors
 

@@ -45,6 +45,14 @@ def is_invalid_selector(selector: Object | None) -> bool:
     return False
 
 
+def misses_labels(selector: Object | None, labels: dict[str, str] | None) -> bool:
+    """Whether the selector is valid, and does not match the labels."""
+    try:
+        return not from_label_selector(selector).matches(labels)
+    except SelectorError:
+        return False
+
+
 def validate_template_selector(
     spec: Object,
     kind: str,

@@ -122,8 +122,9 @@ class JobController(Controller, kind=JOBS):
 
     def _correct_deadline(self, job: View, job_info: JobInfo) -> JobInfo:
         """Lengthen or shorten the active deadline by the jumps of the clock since the Job started."""
-        suspended = conditions.is_true(job.status.get("conditions") or (), "Suspended")
-        if job_info.deadline is None or suspended or not job.status.get("startTime"):
+        if job_info.deadline is None or not job.status.get("startTime"):
+            return job_info
+        if conditions.is_true(job.status.get("conditions") or (), "Suspended"):
             return job_info
         started = parse_time(job.status["startTime"])
         return msgspec.structs.replace(
