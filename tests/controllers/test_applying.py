@@ -137,6 +137,33 @@ async def test_two_objects_keep_their_fields_of_a_shared_object(cluster, owns, s
     assert await list_event_messages(cluster, "UnknownManager") == []
 
 
+@WATCHED_OR_NOT
+@pytest.mark.parametrize("stem", ["", "n" * 200], ids=["short", "long"])
+async def test_a_field_leaves_an_index_that_every_object_applies_as_a_whole(cluster, owns, stem):
+    def plan(self, obj, observed, now):
+        tenants = self.cache(self.kind)
+        keys = [tenants.get_key(key).spec["key"] for key in tenants.keys()]  # noqa: SIM118
+        return Apply(build_config_map("shared", **dict.fromkeys(keys, "1")), owned=False)
+
+    await cluster.run(type("Tenants", (define_controller(None, owns=owns),), {"plan": plan}))
+    for name in "abcd":
+        await cluster.apply(build_tenant(stem + name, key=name))
+        await cluster.settle()
+    await cluster.apply(build_tenant(stem + "a", key="new"))
+    assert await read_shared(cluster) == {"new", "b", "c", "d"}
+    await cluster.delete(f"tenant/{stem}b")
+    await cluster.apply(build_tenant(stem + "e", key="e"))
+    assert await read_shared(cluster) == {"new", "c", "d", "e"}
+
+
+async def test_a_field_stays_while_another_object_applies_it(cluster):
+    await cluster.run(define_controller(apply_shared))
+    await cluster.apply([build_tenant(name, key="common") for name in "ab"])
+    await cluster.settle()
+    await cluster.apply(build_tenant("a", key="new"))
+    assert await read_shared(cluster) == {"common", "new"}
+
+
 async def test_the_fields_of_an_object_outside_the_limits_are_kept(cluster):
     ref = await cluster.run(define_controller(apply_shared))
     await cluster.apply([build_tenant(name, key=name) for name in "ab"])

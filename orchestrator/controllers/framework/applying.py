@@ -94,7 +94,9 @@ class Applier:
                     return live
                 field = "uid" if conflicts == MAX_CONFLICTS else "resourceVersion"
                 precondition = {field: live["metadata"][field]} if action.owned else {}
-                return await self._send_manifest(kind, manifest, precondition, manager)
+                written = await self._send_manifest(kind, manifest, precondition, manager)
+                self._queue_remaining_holders(live, written, manager)
+                return written
             except StatusError as error:
                 if error.code != 409 or conflicts == MAX_CONFLICTS or "resourceVersion" in metadata:
                     raise
@@ -117,6 +119,14 @@ class Applier:
         if not self._is_applied(kind, manifest, written, manager):
             self._results.put(self._hash_result(manifest, written, manager), None)
         return written
+
+    def _queue_remaining_holders(self, before: Object, after: Object, manager: str) -> None:
+        """An omitted field stays while other reconciled objects hold it, but their plans may omit it by now too."""
+        if holders := managers.list_remaining_holders(before, after, manager):
+            controller = self._controller
+            for key in controller.cache(controller.kind).keys():  # noqa: SIM118
+                if managers.build_sharing_manager(self._manager, key) in holders:
+                    controller.queue.add(key)
 
     def _is_applied(self, kind: Kind, manifest: Object, live: Object, manager: str) -> bool:
         return (

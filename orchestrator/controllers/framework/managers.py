@@ -4,10 +4,10 @@ from collections.abc import Collection
 from hashlib import sha256
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.managed_fields.field_sets import union
+from orchestrator.apimachinery.managed_fields.field_sets import difference, intersection, union
 from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import Kind
-from orchestrator.controllers.framework.unchanged import is_applied_entry
+from orchestrator.controllers.framework.unchanged import find_applied_entry, is_applied_entry
 
 SHARED_MANAGER = "podium-controller"
 """The manager in the objects that any controller of Podium 0.8.0 or earlier has applied."""
@@ -54,6 +54,18 @@ def _shorten(text: str, max_bytes: int, digits: int = 8) -> str:
 
 def list_appliers(live: Object) -> list[str]:
     return [entry["manager"] for entry in live["metadata"].get("managedFields") or () if is_applied_entry(entry)]
+
+
+def list_remaining_holders(before: Object, after: Object, manager: str) -> set[str]:
+    """The sharing managers that still have a field which ``manager`` has given up between ``before`` and ``after``."""
+    entries = [
+        entry for entry in after["metadata"].get("managedFields") or () if KEY_SEPARATOR in entry.get("manager", "")
+    ]
+    if not entries:
+        return set()
+    old, new = ((find_applied_entry(live, manager) or {}).get("fieldsV1") or {} for live in (before, after))
+    omitted = difference(old, new)
+    return {entry["manager"] for entry in entries if intersection(omitted, entry.get("fieldsV1") or {})}
 
 
 def may_be_former_manager(manager: str, kind: Kind) -> bool:
