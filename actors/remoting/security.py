@@ -26,6 +26,8 @@ class Secret(msgspec.Struct, frozen=True):
     key: bytes
 
     def __post_init__(self) -> None:
+        if not isinstance(self.key, bytes | bytearray):
+            raise TypeError(f"expected a secret of bytes, found {type(self.key).__name__}; for text, use its encode()")
         if len(self.key) < MIN_SECRET_BYTES:
             raise ValueError(f"expected a secret of at least {MIN_SECRET_BYTES} bytes, found {len(self.key)}")
 

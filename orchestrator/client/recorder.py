@@ -43,6 +43,7 @@ RETRIED_CODES = (404, 409)
 MAX_RECORDS_PER_MESSAGE = 512
 """The most Event records in one ``EventRecords`` message. The scheduler reports bound pods in such groups."""
 MAX_NAME_CHARACTERS = 253
+"""The limit for the name of an object."""
 MAX_MESSAGE_CHARACTERS = 1024
 """The API's limit for the message of an Event."""
 NORMAL = "Normal"

@@ -71,3 +71,8 @@ def test_addresses_say_where() -> None:
 def test_a_short_secret_is_refused() -> None:
     with pytest.raises(ValueError, match="at least 16 bytes"):
         Secret(b"short")
+
+
+def test_a_secret_of_text_is_refused() -> None:
+    with pytest.raises(TypeError, match="encode"):
+        Secret("a text of sufficient length")
