@@ -180,3 +180,20 @@ async def test_a_statefulset_that_changes_before_its_first_status_keeps_its_firs
         await cluster.apply(statefulset)
         await cluster.advance(5)
         assert [pod.spec.containers[0].image for pod in await cluster.list("pods")] == ["nginx:1"] * 3
+
+
+async def test_a_statefulset_keeps_its_first_revision_if_its_first_status_meets_a_conflict():
+    async with Cluster(nodes=2, seed=1) as cluster:
+        await cluster.faults.refuse(409, verb="update", path="statefulsets/status")
+        statefulset = build_statefulset()
+        statefulset["spec"]["updateStrategy"] = {"rollingUpdate": {"partition": 2}}
+        await cluster.apply(statefulset)
+        await cluster.wait("pod/web-2", "Ready")
+        first = (await cluster.get("pod/web-0")).metadata.labels["controller-revision-hash"]
+        statefulset["spec"]["template"]["spec"]["containers"][0]["image"] = "nginx:2"
+        await cluster.apply(statefulset)
+        await cluster.faults.heal()
+        await cluster.delete("pod/web-0")
+        await cluster.advance(30)
+        assert (await cluster.get("statefulset/web")).status.currentRevision == first
+        assert [pod.spec.containers[0].image for pod in await cluster.list("pods")] == ["nginx:1", "nginx:1", "nginx:2"]

@@ -80,6 +80,8 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         self._members: DependentsTracker[StatefulSetMembers] = DependentsTracker(PODS, self.caches)
         self._claims_due_at: dict[str, float] = {}
         """By key: the monotonic time from which the deleted claims of pending pods may be created again."""
+        self._first_revisions: dict[str, tuple[str, str]] = {}
+        """By key: the uid and the first revision of a StatefulSet whose status does not name a revision yet."""
 
     def watches(self) -> list[WatchedKind]:
         keys = partial(workload_keys, STATEFULSETS, lambda: self.cache(STATEFULSETS), read_selector)
@@ -115,6 +117,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         owner = self.cache(STATEFULSETS).get_key(key)
         if owner is None:
             self._claims_due_at.pop(key, None)
+            self._first_revisions.pop(key, None)
             self.status_pacer.forget(key)
             self.queue.cancel_delay(key)
             self._members.forget(key)
@@ -128,7 +131,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
             return await change_owners(self, key, PODS, owner, OwnershipClaim(adopted, claimed.release))
         synced = await sync_history(self, key, owner, wanted.selector)
         update = synced.history.name
-        current = (self.status_pacer.find_waiting_status(owner) or owner.status).get("currentRevision") or update
+        current = self._recall_current_revision(owner, update)
         if synced.find_revision(current) is None:
             current = update
         snapshot = StatefulSetSnapshot(wanted, pods, current, update, pods.now)
@@ -140,6 +143,16 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         used_revisions = [current, *pods.alive_by_revision, *pods.terminating_by_revision]
         await truncate_history(self, key, owner, synced, used_revisions)
         return await self._write_status(key, owner, planned, failure, snapshot, synced.collisions)
+
+    def _recall_current_revision(self, owner: View, update: str) -> str:
+        """The template can change while the first status waits, and that change makes a write in progress fail."""
+        uid, first = self._first_revisions.pop(owner.key, ("", ""))
+        stored: str = owner.status.get("currentRevision", "")
+        if stored:
+            return stored
+        current = first if uid == owner.uid else update
+        self._first_revisions[owner.key] = owner.uid, current
+        return current
 
     # -- pods -----------------------------------------------------------------------------------------------------
 
