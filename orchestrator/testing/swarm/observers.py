@@ -266,6 +266,21 @@ def check_unique_uids(changes: Sequence[LoggedChange]) -> Iterator[str]:
         seen.add(uid)
 
 
+def check_job_successes(changes: Sequence[LoggedChange]) -> Iterator[str]:
+    """A Job reports no more successes than it has had pods that succeeded."""
+    succeeded: dict[str, set[str]] = {}
+    for change in changes:
+        if change.resource == "pods" and _pod_phase(change.object()) == "Succeeded":
+            meta = change.object()["metadata"]
+            for owner in meta.get("ownerReferences") or ():
+                succeeded.setdefault(owner["uid"], set()).add(meta["uid"])
+        elif change.resource == "jobs":
+            job = change.object()
+            reported = (job.get("status") or {}).get("succeeded", 0)
+            if reported > (actual := len(succeeded.get(job["metadata"]["uid"], ()))):
+                yield f"job count: {change.key} reports {reported} successes, but {actual} pods have succeeded"
+
+
 def check_garbage_collection(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """The garbage collector deletes an object only when it has no owner left that is to stay."""
     is_staying: dict[str, bool] = {}
@@ -370,6 +385,7 @@ OBSERVERS: tuple[Observer, ...] = (
     check_surge,
     check_ready_endpoints,
     check_unique_uids,
+    check_job_successes,
     check_garbage_collection,
 )
 LAG_AWARE_OBSERVERS: tuple[Callable[[Sequence[LoggedChange], float], Iterator[str]], ...] = (
