@@ -34,6 +34,12 @@ class DeadLetter(Report, frozen=True):
     size: int
 
 
+def _is_expected(wire_name: str, reason: str) -> bool:
+    """A message class with ``_outlives_receiver`` is a notification that can be on its way when its receiver stops."""
+    is_gone = reason in ("missing", "stopped")
+    return wire_name.startswith(UNLOGGED_ASKS) or (is_gone and hasattr(find_type(wire_name), "_outlives_receiver"))
+
+
 def _is_expendable(wire_name: str) -> bool:
     """Whether the message type belongs to the library, or to a package that expects a stop to drop its messages."""
     package = getattr(find_type(wire_name), "__module__", "").partition(".")[0]
@@ -73,7 +79,7 @@ class DeadLetters:
         self.counts[reason] += 1
         header = self._codec.decode_header(path, frame)
         letter = DeadLetter(header, reason, frame_size(frame))
-        if self.logging and not header.type.startswith(UNLOGGED_ASKS):
+        if self.logging and not _is_expected(header.type, reason):
             self._log_dead_letter(letter)
         elif not header.correlation and not isinstance(frame[1], TickCall):  # An asker gets an exception instead.
             self._dropped_at_stop[header.type] += 1

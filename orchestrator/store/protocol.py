@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from enum import IntEnum
 from functools import cached_property
 from itertools import islice
+from typing import ClassVar
 
 import msgspec
 
@@ -311,6 +312,9 @@ class Changes(Shared, dict=True, wire_name="orchestrator.store.protocol.Changes"
     """All changes up to this revision have been sent."""
     encoded: memoryview
     """MessagePack of the events."""
+
+    _outlives_receiver: ClassVar[bool] = True
+    """The store learns late that a watcher has stopped, so the log has no such dead letter."""
 
     @property
     def has_events(self) -> bool:

@@ -58,10 +58,12 @@ class BackgroundCluster:
 
     def report(self) -> list[tuple[str, str]]:
         """The cluster's state as pairs of title and text; empty if no client has used the cluster."""
+        if self._cluster is None:  # The cluster's thread may be importing the modules below, which could deadlock.
+            return []
         from orchestrator.embedding.verbs import get_runtime
 
-        server = get_runtime(self._cluster.cluster).http_server if self._cluster else None
-        if self._cluster is None or server is None or not server.requests:
+        server = get_runtime(self._cluster.cluster).http_server
+        if server is None or not server.requests:
             return []
         from orchestrator.testing.failure import build_overview
 

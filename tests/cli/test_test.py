@@ -105,7 +105,7 @@ def test_the_command_finds_this_cluster_and_these_stand_ins(tmp_path: Path) -> N
 )
 def test_commands_that_need_no_cluster_end_at_once(words: list[str], code: int, message: str, tmp_path: Path) -> None:
     result = wait_for_exit(start_podium_test(tmp_path, *words))
-    assert result[:2] == (code, "")
+    assert result[:2] == (code, ""), result[2]
     assert message in result[2]
     assert bool(message) == bool(result[2])
     assert list(tmp_path.iterdir()) == []

@@ -33,8 +33,10 @@ USES = {
     "orchestrator/http/http2/frames.py": "_frame_dispatch_table _headers_buffer",
     # grpclib's. No fallback: device plugins cannot register, and tests/kubelet/devices/test_plugins.py fails.
     "orchestrator/kubelet/devices/grpc_server.py": "_protocol_factory",
-    # asyncio's. No fallback: a closing server leaks, and tests/actors/remoting/test_late_connections.py fails.
-    "actors/remoting/late_connections.py": "_attach _server",
+    # asyncio's, with ``_attach``. No fallback: a server leaks, and tests/actors/remoting/test_late_connections.py fails.
+    "actors/remoting/late_connections.py": "_server",
+    # No fallback: every verb fails at its end, and so does tests/cli/test_main.py.
+    "orchestrator/cli/main.py": "_run_exitfuncs",
     # The loop runs a fixed number of iterations before each jump of time: see below.
     "orchestrator/embedding/virtual_time/clock.py": "_ready",
     "orchestrator/embedding/virtual_time/ready_callbacks.py": "_ready _run _run_once",
@@ -81,7 +83,7 @@ def list_inherited_names(definition):
     for base in definition.bases:
         module, _, name = ast.unparse(base).partition("[")[0].partition(".")
         for ancestor in getattr(FOREIGN_BASES[module], name).__mro__[:-1] if module in FOREIGN_BASES else ():
-            if ancestor.__module__ == "collections.abc":
+            if ancestor.__module__ in ("collections.abc", "_asyncio"):
                 continue
             names = set(re.findall(r"self\.(_[a-z]\w*)", inspect.getsource(ancestor)))
             yield from names & set(re.findall(r"(?:self\.|def |self, ')(\w+)", ast.unparse(definition)))

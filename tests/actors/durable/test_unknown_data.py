@@ -14,7 +14,7 @@ import pytest
 from actors import Down, Durable, LargeDict, System, migration
 from actors.durable.unknown_data import MIN_PRUNED
 from actors.testing import MemoryStore
-from tests.actors.durable.test_read_back import Act, act, define_actor, read_value, write_value
+from tests.actors.durable.holder import Act, act, define_actor, read_value, write_value
 
 
 @dataclass
