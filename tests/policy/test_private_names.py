@@ -33,7 +33,7 @@ USES = {
     "orchestrator/http/http2/frames.py": "_frame_dispatch_table _headers_buffer",
     # grpclib's. No fallback: device plugins cannot register, and tests/kubelet/devices/test_plugins.py fails.
     "orchestrator/kubelet/devices/grpc_server.py": "_protocol_factory",
-    # asyncio's, with ``_attach``. No fallback: a server leaks, and tests/actors/remoting/test_late_connections.py fails.
+    # asyncio's, as is ``_attach``. No fallback: tests/actors/remoting/test_late_connections.py finds a leak.
     "actors/remoting/late_connections.py": "_server",
     # No fallback: every verb fails at its end, and so does tests/cli/test_main.py.
     "orchestrator/cli/main.py": "_run_exitfuncs",
