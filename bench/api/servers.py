@@ -17,7 +17,8 @@ from typing import Any
 import yaml
 
 from orchestrator.bench.burner.processes import read_cpu_seconds
-from tests.oracle.record import TOKEN, apiserver_command, free_port, run_process
+from orchestrator.cluster.host.ports import find_free_port
+from tests.oracle.record import TOKEN, apiserver_command, run_process
 
 START_SECONDS = 240.0
 PODS = 500
@@ -102,7 +103,7 @@ def _create_when_ready(server: ApiServerUnderLoad, path: str, body: dict[str, An
 @contextmanager
 def run_podium(folder: Path, place: str = "") -> Iterator[ApiServerUnderLoad]:
     folder.mkdir(parents=True)
-    port = free_port()
+    port = find_free_port()
     command = [sys.executable, "-m", "orchestrator.cli.main", "up", "--runtime", "simulated", "--nodes", "1"]
     command += ["--listen", f"127.0.0.1:{port}", "--data-dir", str(folder), *(["--place", place] if place else [])]
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
@@ -133,7 +134,7 @@ def _read_admin_credentials(kubeconfig: Path) -> tuple[dict[str, str], str]:
 @contextmanager
 def run_kubernetes(folder: Path, apiserver: str, etcd: str) -> Iterator[ApiServerUnderLoad]:
     folder.mkdir(parents=True)
-    client, peer, secure = free_port(), free_port(), free_port()
+    client, peer, secure = find_free_port(), find_free_port(), find_free_port()
     etcd_command = [etcd, f"--data-dir={folder / 'etcd'}", f"--listen-client-urls=http://127.0.0.1:{client}"]
     etcd_command += [
         f"--advertise-client-urls=http://127.0.0.1:{client}",

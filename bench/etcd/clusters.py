@@ -13,7 +13,8 @@ from bench.api.servers import ApiServerUnderLoad, create_unverified_context
 from bench.kubernetes.systems import run_program
 from orchestrator.bench.burner.readiness import list_stages
 from orchestrator.bench.failure import BenchmarkError
-from tests.oracle.record import TOKEN, free_port
+from orchestrator.cluster.host.ports import find_free_port
+from tests.oracle.record import TOKEN
 from tests.store.etcd import run_etcd_cluster
 
 START_SECONDS = 90.0
@@ -39,10 +40,10 @@ def run_daemons(folder: Path, count_on_etcd: int, *, nodes: int, place: str) -> 
             cluster.etcd_pids.append(etcd.pid)
             command.append(f"--store={url.replace('http://', 'etcd://')}")
         count, started_nodes = count_on_etcd or 1, 0
-        members = {number + 1: f"tcp://127.0.0.1:{free_port()}" for number in range(count)}
+        members = {number + 1: f"tcp://127.0.0.1:{find_free_port()}" for number in range(count)}
         for number in range(count):
             share = len(range(number, nodes, count))
-            data_dir, address = folder / f"podium-{number}", f"127.0.0.1:{free_port()}"
+            data_dir, address = folder / f"podium-{number}", f"127.0.0.1:{find_free_port()}"
             if number:
                 shutil.copytree(folder / "podium-0" / "pki", data_dir / "pki")
             options = [f"--data-dir={data_dir}", f"--listen={address}", f"--nodes={share}"]

@@ -14,7 +14,8 @@ from typing import Any
 from bench.api.servers import START_SECONDS, ApiServerUnderLoad, create_unverified_context
 from orchestrator.bench.burner.readiness import list_stages
 from orchestrator.bench.failure import BenchmarkError
-from tests.oracle.record import TOKEN, apiserver_command, free_port
+from orchestrator.cluster.host.ports import find_free_port
+from tests.oracle.record import TOKEN, apiserver_command
 
 NODES = 100
 CLIENT_QPS = 5000
@@ -108,7 +109,7 @@ def run_podium(
     folder: Path, *, place: str = "", checkout: Path | None = None, runtime: str = "simulated", nodes: int = NODES
 ) -> Iterator[ApiServerUnderLoad]:
     """``python -m`` imports Podium from its working directory, which is ``checkout``."""
-    port = free_port()
+    port = find_free_port()
     server = _describe_server(folder, port)
     (folder / "tokens.csv").write_text(f'{TOKEN},admin,admin-uid,"system:masters"\n')
     command = [sys.executable, "-m", "orchestrator.cli.main", "up", f"--runtime={runtime}", f"--nodes={nodes}"]
@@ -134,7 +135,7 @@ def run_control_plane(
     folder: Path, programs: dict[str, str], node_agents: dict[str, list[str]]
 ) -> Iterator[ApiServerUnderLoad]:
     """Run Kubernetes' control plane, and the node agents with their arguments."""
-    port, etcd_port = free_port(), free_port()
+    port, etcd_port = find_free_port(), find_free_port()
     server = _describe_server(folder, port)
     with ExitStack() as stack:
 
@@ -151,7 +152,7 @@ def run_control_plane(
 
 
 def _build_server_arguments(folder: Path, port: int, etcd_port: int) -> dict[str, list[str]]:
-    client_url, peer_url = f"http://127.0.0.1:{etcd_port}", f"http://127.0.0.1:{free_port()}"
+    client_url, peer_url = f"http://127.0.0.1:{etcd_port}", f"http://127.0.0.1:{find_free_port()}"
     etcd = [f"--data-dir={folder / 'etcd'}", f"--quota-backend-bytes={8 << 30}", "--log-level=error"]
     etcd += [f"--listen-client-urls={client_url}", f"--advertise-client-urls={client_url}"]
     etcd += [f"--listen-peer-urls={peer_url}", f"--initial-advertise-peer-urls={peer_url}"]
