@@ -10,7 +10,7 @@ def intern_changes(changes: list[Change]) -> list[Change]:
 
 
 def _intern_change(change: Change) -> Change:
-    if not change.parts or change.lease:  # Values with a lease are Events, which all differ.
+    if not change.parts or change.lease:  # In a cluster, only Events have a lease, and they all differ.
         return change
     # ``interned`` is inlined here to save a call for each part.
     parts = tuple(
