@@ -9,9 +9,12 @@ import json
 import random
 import sys
 from datetime import datetime
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from podium import Actions, Apply, Cluster, Controller, Observed, View
+from podium import Apply, Cluster, Controller
+
+if TYPE_CHECKING:
+    from podium import Actions, Observed, View  # Release 0.8.0 does not have all of these names.
 
 OBJECTS = 1000
 RULE = {"apiGroups": [""], "resources": ["configmaps", "secrets", "events"], "verbs": ["*"]}
