@@ -197,7 +197,7 @@ def _test_untyped_container(test_items: Test, value: Any) -> bool:
 
 
 def _is_packed(value: Any) -> bool:
-    """``typed`` has replaced an ``Exact`` value with its encoding, unless the value is plain data."""
+    """``typed`` replaces an ``Exact`` value with its encoding, but only in the fields of the message itself."""
     return type(value) is msgspec.Raw or is_plain(value)
 
 

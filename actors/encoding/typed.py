@@ -166,7 +166,7 @@ class TypedCodec:
         return msgspec.structs.replace(value, **fields)
 
     def _pack(self, hint: Any, value: Any, field: str) -> Any:
-        """Wrap an ``Exact`` value, or each such item of a collection, unless it is plain data."""
+        """Encode an ``Exact`` value, or each such item of a collection. Plain data gets no supplement."""
         if hint != Exact and find_class(hint) is dict:
             return {key: self._pack(Exact, item, field) for key, item in value.items()}
         if hint != Exact:
@@ -175,7 +175,7 @@ class TypedCodec:
         with suppress(TypeError, OverflowError, BufferError):
             plain = self._formats.encode(value)
         if plain and is_plain(value, JSON_TYPES):
-            return value
+            return msgspec.Raw(plain)
         try:
             plain, shape = self._describe(value, plain)
         except Inexact as error:
