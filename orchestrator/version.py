@@ -1,6 +1,6 @@
 """The version of Podium, and the releases of Kubernetes that it follows. ``make kubernetes`` changes the releases."""
 
-__version__ = "0.9.0.dev0"
+__version__ = "0.9.0"
 """The version of both distributions. Between releases, it is the next version with the suffix ``.dev0``."""
 OLDEST_PEER = "0.8.0"
 """The last release. The members and nodes of a cluster are upgraded one release at a time."""
