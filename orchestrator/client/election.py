@@ -76,6 +76,7 @@ class LeaderElector(Actor):
         identity: str,
         spec: ChildSpec,
         *,
+        child_name: str = "leader",
         apart_from: str = "",
         informers: Informers | None = None,
     ) -> None:
@@ -84,6 +85,7 @@ class LeaderElector(Actor):
         self._name = name
         self._identity = identity
         self._spec = spec
+        self._child_name = child_name
         self._child: Ref[Never] | None = None
         self._renewed_at = 0.0
         self._observed_record: tuple[str, str] = ("", "")
@@ -147,7 +149,7 @@ class LeaderElector(Actor):
 
     async def _set_leading(self, is_leader: bool) -> None:
         if is_leader and self._child is None:
-            self._child = await self.context.spawn(self._spec, name="leader")
+            self._child = await self.context.spawn(self._spec, name=self._child_name)
             log_occurrence("became the leader", is_change=True, lease=self._name, identity=self._identity)
         elif not is_leader and self._child is not None:
             child, self._child = self._child, None

@@ -1,13 +1,15 @@
 """``Apply``: whose objects it may change, whose fields it removes, and when it sends nothing."""
 
+import asyncio
 import copy
 from datetime import timedelta
 
 import pytest
 
 from orchestrator.client.kinds import CONFIGMAPS, Kind
+from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.controllers.framework.managers import SHARED_MANAGER, build_default_manager
-from podium import Apply, Cluster, Delete, RequeueAfter, SetCondition
+from podium import Apply, Cluster, Delete, RequeueAfter, SetCondition, run_controllers
 from tests.controllers import applied_manifests as manifests
 from tests.controllers.tenants import (
     build_config_map,
@@ -222,6 +224,26 @@ async def test_a_renamed_class_warns_of_the_fields_that_it_leaves(cluster):
     await cluster.settle()
     [message] = await list_event_messages(cluster, "UnknownManager")
     assert "the manager podium-controller/tenants.example.com/old" in message
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+@pytest.mark.parametrize("lease", ["", "default/tenants"])
+async def test_each_class_has_its_own_manager_with_and_without_a_lease(tmp_path, lease):
+    alpha = define_controller(lambda obj, observed: Apply(build_config_map(alpha="1")), "Alpha")
+    beta = define_controller(lambda obj, observed: Apply(build_config_map(beta="1")), "Beta")
+    async with Cluster(nodes=0, serve=True) as cluster, asyncio.TaskGroup() as group:
+        await install_tenants(cluster)
+        await cluster.apply(build_tenant())
+        (tmp_path / "kubeconfig").write_text(cluster.kubeconfig())
+        access = load_kubeconfig(tmp_path / "kubeconfig")
+        running = group.create_task(run_controllers(alpha, beta, access=access, lease=lease))
+        child = await cluster.wait("configmap/a", lambda child: len(child.data) == 2, timeout=20)
+        running.cancel()
+    assert {entry.manager for entry in child.metadata.managedFields} == {
+        "podium-controller/tenants.example.com/alpha",
+        "podium-controller/tenants.example.com/beta",
+    }
 
 
 def test_long_names_give_distinct_managers_within_the_limit():

@@ -93,11 +93,11 @@ def _build_child_spec(make: Callable[[], Any], name: str) -> ChildSpec:
 
 
 def _wrap_in_leader_election(client: Client, informers: Informers, lease: str, spec: ChildSpec) -> ChildSpec:
-    """Each controller has its own Lease, so that different processes may lead different controllers."""
+    """Each controller has its own Lease, so that different processes may lead different controllers.
+
+    The controller keeps its name, because its field manager contains that name.
+    """
     namespace, _, name = lease.rpartition("/")
     identity = f"{socket.gethostname()}-{os.getpid()}"
-    lease_name = f"{name}-{spec.name}"
-    return _build_child_spec(
-        lambda: LeaderElector(client, namespace or "default", lease_name, identity, spec, informers=informers),
-        f"election-{spec.name}",
-    )
+    elector = partial(LeaderElector, client, namespace or "default", f"{name}-{spec.name}", identity, spec)
+    return _build_child_spec(lambda: elector(child_name=str(spec.name), informers=informers), f"election-{spec.name}")
