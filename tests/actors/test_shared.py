@@ -1,6 +1,8 @@
 """The last field of a shared message is not copied locally, and is included when the message leaves the system."""
 
+from datetime import datetime
 from typing import Any
+from zoneinfo import ZoneInfo
 
 import pytest
 
@@ -12,6 +14,11 @@ from tests.actors.remoting.nodes import two_nodes
 
 class News(Shared):
     number: int
+    text: memoryview
+
+
+class Dated(Shared):
+    at: datetime
     text: memoryview
 
 
@@ -42,6 +49,14 @@ async def test_what_is_handed_over_holds_the_same_bytes() -> None:
         assert received == news
         assert received is not news
         assert received.text.obj is TEXT.obj
+
+
+async def test_a_handed_time_keeps_its_zone() -> None:
+    async with System() as system:
+        probe = await Probe.spawn(system, "probe")
+        probe.ref.hand(Dated(datetime(2030, 7, 1, tzinfo=ZoneInfo("Europe/Paris")), TEXT))
+        received = await probe.get(Dated)
+        assert (received.at.tzinfo, received.text) == (ZoneInfo("Europe/Paris"), TEXT)
 
 
 async def test_a_frame_is_bytes_though_its_message_is_handed_over() -> None:

@@ -14,6 +14,7 @@ from actors import Actor, Ask, Durable, System
 from actors.durable.store import Change
 from tests.actors.admin.shop import PATIENCE, Customer, Plan, Put, Read, open_shop
 from tests.actors.admin.stores import commit, read_all
+from tests.actors.durable.test_fields import Get, Walker
 from tests.e2e.binaries import needs_program
 
 pytestmark = [pytest.mark.real_loop, needs_program("jq", shutil.which)]
@@ -112,6 +113,20 @@ async def test_an_unreadable_state_is_replaced(tool, file):
     await edit(tool, file, "till", '.fields = {texts: ["a"]}')
     async with open_shop(file.store) as shop:
         assert await shop.system.ref("till").ask(Read(), PATIENCE) == "(['a', {}], [])"
+
+
+async def test_an_edit_of_another_part_does_not_discard_an_unreadable_state(tool, file):
+    await commit(file, Change("till", b"?", [b"?"]))
+    before = await read_all(file)
+    assert "set all of its fields" in await edit(tool, file, "till", ".migration = 1", status=1)
+    assert await read_all(file) == before
+
+
+async def test_events_that_a_start_has_completed_are_not_edited(tool, file):
+    await commit(file, Change("walker", None, [encode(("Went", {"to": place})) for place in ("town", "sea")]))
+    async with System(store=file.store) as system:
+        assert await (await system.spawn(Walker, name="walker")).ask(Get(), PATIENCE) == "sea by foot"
+    assert "before its next change" in await edit(tool, file, "walker", "del(.events[0])", status=1)
 
 
 async def test_an_edit_does_not_undo_what_the_actor_stored_after_the_export(tool, file):

@@ -10,8 +10,9 @@ from actors.admin.database import open_writer
 from actors.durable.etcd import MAX_BYTES
 from actors.durable.layout import build_changes
 from actors.durable.store import Change, Stored
+from actors.durable.wakeups import PREFIX
 from tests.actors.admin.conftest import NEEDS_POSTGRES
-from tests.actors.admin.shop import PATIENCE, Put, Read, open_shop
+from tests.actors.admin.shop import PATIENCE, Plan, Put, Read, open_shop
 from tests.actors.admin.stores import commit, open_session, read_all
 
 pytestmark = pytest.mark.real_loop
@@ -46,6 +47,16 @@ async def test_an_interrupted_import_can_be_repeated(tool, file, export):
     await tool("import", file, stdin=lines.splitlines()[0])
     await tool("import", file, stdin=lines)
     assert "imported 2 actors; 1 had no change" in tool.messages
+
+
+async def test_an_import_adds_a_missing_wakeup_mark_without_overwrite(tool, file):
+    async with open_shop(file.store) as shop:
+        await shop.system.ref("plain").of("ann").ask(Plan("tea"), PATIENCE)
+    lines, before = await tool("export", file), await read_all(file)
+    [mark] = [key for key in before if key.startswith(PREFIX)]
+    await commit(file, Change(mark, b""))
+    await tool("import", file, stdin=lines)
+    assert await read_all(file) == before
 
 
 async def test_more_actors_than_fit_into_one_batch_are_moved(tool, create_place, place, monkeypatch):

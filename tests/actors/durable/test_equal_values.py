@@ -7,6 +7,7 @@ from http import HTTPMethod
 import pytest
 
 from actors import Actor, Ask, Down, Durable, LargeDict, System
+from actors.encoding.difference import find_type_change
 from actors.testing import MemoryStore
 
 
@@ -81,3 +82,9 @@ async def test_a_state_whose_stored_events_produce_another_type_can_be_read():
         await (await system.spawn(EventLog, name="log")).ask(Do("record"))
     async with System(store=store) as system:
         assert "HTTPMethod.GET" in await (await system.spawn(Changed, name="log")).ask(Do())
+
+
+def test_the_entries_of_a_dict_that_is_read_back_in_another_order_are_compared_by_key():
+    assert find_type_change([{"counts": {}, "lines": []}], [{"lines": [], "counts": {}}]) is None
+    change = find_type_change([{"counts": Counter(), "lines": []}], [{"lines": [], "counts": {}}])
+    assert "Counter would be read back as dict" in change.cause

@@ -189,6 +189,26 @@ async def test_a_key_that_a_new_class_encodes_differently_stays_one_key():
     assert list((await run(store, cls=newer)).items()) == [(UUID(int=10), Entry(10, [1])), (UUID(int=11), Entry(11))]
 
 
+async def test_two_keys_that_have_become_equal_without_a_change_of_the_types_stay_one_key(monkeypatch):
+    class Name:
+        normalize = staticmethod(str)
+
+        def __init__(self, text):
+            self.text = self.normalize(text)
+
+        def __eq__(self, other):
+            return isinstance(other, Name) and self.text == other.text
+
+        def __hash__(self):
+            return hash(self.text)
+
+    register_type(Name, lambda name: name.text, Name)
+    store, cls = MemoryStore(), define_class(LargeDict[Name, int])
+    await run(store, lambda actor: actor.entries.update({Name("ann"): 1, Name("ANN"): 2, Name("bob"): 3}), cls=cls)
+    monkeypatch.setattr(Name, "normalize", staticmethod(str.lower))
+    assert await run(store, cls=cls) == {Name("ann"): 2, Name("bob"): 3}
+
+
 async def test_unread_entries_move_to_other_fields():
     class Two(define_class()):
         __annotations__ = {"archive": define_class().__annotations__["entries"]}
