@@ -185,6 +185,13 @@ async def test_the_timeout_limits_the_wait_for_the_handler_and_for_room_in_the_m
     assert record.produced == 0
 
 
+async def test_an_actor_warns_only_once_of_its_limit_of_streams(system, warnings):
+    source = await system.spawn(Source, "", Record(), later=1)
+    for _ in range(3):
+        await read_all(source, Count(1))
+    assert [(entry["setting"], entry["limit"]) for entry in warnings] == [("later", 1)]
+
+
 async def test_a_pool_keeps_its_worker_for_the_stream_and_limits_its_time(system):
     """SEMANTICS 8.15"""
     pool = await system.spawn(Pool, Source, PoolSize(1, 1, job_seconds=10.0))

@@ -115,7 +115,7 @@ async def test_an_event_is_found_by_its_tag() -> None:
     store = MemoryStore()
     event = msgspec.msgpack.encode(("Went", {"to": "town"}))
     store.apply([actors.durable.store.Change("customer", None, [event])])
-    with pytest.raises(StartFailed, match="does not fit its class: .*expected an event among none, found Went"):
+    with pytest.raises(StartFailed, match=r"does not fit its class: .*expected an event among none, found Went"):
         await load_fields(store, Still)
     assert await load_fields(store, Walker) == "town by foot"
 
