@@ -25,6 +25,7 @@ from orchestrator.cli.main import main
         ("run jobs.yaml --pods 5", "--pods is not an option of `podium bench run`"),
         ("run jobs.yaml --kubeconfig config --nodes 5", "--nodes cannot be used with --kubeconfig"),
         ("run jobs.yaml --context other", "--context needs --kubeconfig"),
+        ("run jobs.yaml --idle 3", "--idle needs --operator or --controller"),
         ("compare a.yaml b.yaml --pairs 3", "--pairs must be between 8 and"),
         ("compare a.yaml b.yaml --metric cpu --kubeconfig config", "needs --operator or --controller"),
         ("compare a.yaml b.yaml --metric writes", "needs --operator or --controller"),

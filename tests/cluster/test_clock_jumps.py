@@ -71,6 +71,23 @@ async def test_deadlines_of_jobs_and_pods_keep_their_length(seconds: float) -> N
 
 
 @both_directions
+async def test_a_job_that_is_resumed_after_a_jump_gets_its_whole_deadline(seconds: float) -> None:
+    async with start_cluster() as cluster:
+        spec = build_job_spec(activeDeadlineSeconds=60)
+        await cluster.client.create(JOBS, {"metadata": {"name": "job"}, "spec": spec}, "default")
+        await asyncio.sleep(20)
+        await cluster.client.patch(JOBS, "job", "default", {"spec": {"suspend": True}})
+        await asyncio.sleep(5)
+        jump(cluster, seconds)
+        await cluster.client.patch(JOBS, "job", "default", {"spec": {"suspend": False}})
+        await asyncio.sleep(50)
+        assert [pod["status"]["phase"] for pod in await list_objects(cluster, PODS)] == ["Running"]
+        await asyncio.sleep(50)
+        [job] = await list_objects(cluster, JOBS)
+        assert job["status"]["conditions"][-1]["reason"] == "DeadlineExceeded"
+
+
+@both_directions
 async def test_a_toleration_keeps_its_length_and_the_node_stays_ready(seconds: float) -> None:
     async with start_cluster() as cluster:
         tolerations = [{"key": "leave", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 100}]

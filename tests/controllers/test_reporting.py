@@ -3,7 +3,7 @@
 import pytest
 
 from orchestrator.embedding.verbs import get_runtime
-from podium import Cluster, SetCondition
+from podium import Cluster, Controller, SetCondition
 from tests.controllers.tenants import OPEN_SCHEMA, build_tenant, define_controller, install_tenants, list_writes
 
 GENERATION = {"observedGeneration": {"type": "integer"}}
@@ -30,3 +30,23 @@ async def test_a_condition_names_its_generation_without_repeated_writes(in_condi
         await cluster.settle()
         assert list_writes(cluster) == writes
         assert get_runtime(cluster).record.read_findings().notices == []
+
+
+async def test_a_condition_does_not_claim_that_the_built_in_controller_has_seen_the_generation():
+    class Audits(Controller, kind="deployments"):
+        def plan(self, obj, observed, now):
+            return SetCondition("Audited", True, "Done")
+
+    labels = {"app": "web"}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": "web:1"}]}}
+    spec = {"selector": {"matchLabels": labels}, "template": template}
+    async with Cluster(nodes=0, clock="virtual") as cluster:
+        await cluster.stop_controller("deployment")
+        await cluster.run(Audits)
+        await cluster.apply({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": spec})
+        await cluster.settle()
+        status = (await cluster.get("deployment/web")).status
+        assert ([condition.type for condition in status.conditions], status.get("observedGeneration")) == (
+            ["Audited"],
+            None,
+        )

@@ -18,7 +18,7 @@ PLENTY = 1 << 30
 class SmallLog(MemoryLog):
     """Each append may have ``append_bytes`` of payload (-1: none fits), and a snapshot lacks ``missing_bytes``."""
 
-    append_bytes, missing_bytes, opened = PLENTY, 0, 0
+    append_bytes, missing_bytes, opened, measured = PLENTY, 0, 0, 0
 
     async def open(self):
         self.opened += 1
@@ -30,6 +30,7 @@ class SmallLog(MemoryLog):
         await super().append(state, entries)
 
     async def count_missing_bytes(self, size):
+        self.measured += 1
         return self.missing_bytes
 
 
@@ -117,6 +118,11 @@ async def test_a_snapshot_waits_until_it_fits_while_writes_go_on(monkeypatch):
             await put(store, key)
         await system.clock.sleep(SNAPSHOT_RETRY_SECONDS)
         assert read_causes(system) == {"store-snapshot": "the disk is full: it lacks 5 MiB"}
+        attempts = log.measured
+        for _ in range(10):
+            await put(store, "a")
+            await system.clock.sleep(SNAPSHOT_RETRY_SECONDS / 10)
+        assert log.measured - attempts <= 2
         log.missing_bytes = 0
         await system.clock.sleep(SNAPSHOT_RETRY_SECONDS)
         await put(store, "e")

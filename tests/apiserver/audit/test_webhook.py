@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from structlog.testing import capture_logs
 
 from orchestrator.apiserver.audit.policy import read_policy
 from orchestrator.apiserver.audit.settings import AuditSettings, LogSettings, WebhookSettings
@@ -53,6 +54,17 @@ async def test_events_are_sent_in_batches_and_the_rest_at_the_end(tmp_path: Path
                 assert (await api.create("configmaps", config_map(name))).code == 201
         assert sorted(name for batch in object_names_by_batch(service) for name in batch) == ["a", "b", "c"]
         assert max(map(len, object_names_by_batch(service))) == 2
+
+
+async def test_events_that_the_webhook_does_not_take_at_the_end_are_logged_as_lost(tmp_path: Path) -> None:
+    async with run_external_service(tmp_path) as service:
+        service.answers["/audit"] = lambda body: 500
+        with capture_logs() as logs:
+            async with start_audited_server(tmp_path, service) as api:
+                for name in "ab":
+                    await api.create("configmaps", config_map(name))
+    [entry] = [entry for entry in logs if entry["event"] == "audit events are lost"]
+    assert (entry["events"], entry["reason"].startswith("the server stops")) == (2, True)
 
 
 async def test_an_event_does_not_wait_for_others_for_ever(tmp_path: Path) -> None:

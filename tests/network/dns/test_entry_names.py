@@ -2,13 +2,15 @@
 
 import dns.rrset
 import pytest
-from dns.message import make_query, make_response
+from dns.message import from_wire, make_query, make_response
+from dns.rcode import Rcode
 from dns.rdatatype import RdataType
 
 from orchestrator.client.kinds import INGRESSES, SERVICES
 from orchestrator.network.dns.entry_names import EntryNames, IngressAddresses
 from orchestrator.network.dns.hosts_file import HostsFile
-from orchestrator.network.dns.messages import Question
+from orchestrator.network.dns.messages import Question, parse_query
+from orchestrator.network.dns.server import DnsServer
 from tests.support.harness import InformerHarness
 
 ROUTER, BALANCER = "10.96.255.255", "127.96.0.7"
@@ -69,3 +71,11 @@ async def test_a_loopback_address_from_dns_is_replaced_for_the_host_of_an_ingres
     reply = make_response(make_query(name, kind))
     reply.answer.append(dns.rrset.from_text(f"{name}.", 60, "IN", kind, address))
     assert list_addresses(names.correct_reply(Question(name, RdataType[kind]), reply.to_wire())) == expected
+
+
+async def test_a_query_that_no_name_server_answers_fails_at_once(names):
+    server, data = (
+        DnsServer(None, domain="cluster.local", host="127.0.0.1", entry_names=names),
+        make_query("a.test", "A").to_wire(),
+    )
+    assert from_wire(await server.forward_query(parse_query(data), data, any_size=False)).rcode() == Rcode.SERVFAIL
