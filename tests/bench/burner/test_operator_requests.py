@@ -10,7 +10,7 @@ import msgspec
 import pytest
 import yaml
 
-from orchestrator.bench.burner.operator_requests import subtract_counts, wait_for_last_request
+from orchestrator.bench.burner.operator_requests import describe_refusals, subtract_counts, wait_for_last_request
 from orchestrator.bench.burner.report import format_text, render_html
 from orchestrator.bench.burner.results import OperatorRequests, RunReport
 from tests.e2e.binaries import needs_program
@@ -107,3 +107,9 @@ async def test_the_wait_for_a_busy_operator_does_not_use_up_the_timeout_of_the_r
     async with asyncio.timeout(2) as timeout:
         assert not await wait_for_last_request(read_counts, timeout)
         assert timeout.when() - asyncio.get_running_loop().time() == pytest.approx(2)
+
+
+def test_only_the_forbidden_requests_are_named_as_refusals():
+    allowed = OperatorRequests("shop", "list", "", "pods", "", "Pod", 3, 0, 0)
+    forbidden = OperatorRequests("shop", "apply", "apps", "deployments", "status", "Deployment", 1, 0, 0, forbidden=1)
+    assert describe_refusals([allowed, forbidden]) == "shop may not patch deployments.apps/status"
