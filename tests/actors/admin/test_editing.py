@@ -6,6 +6,7 @@ from datetime import datetime
 from typing import Any
 from zoneinfo import ZoneInfo
 
+import msgspec
 import pydantic
 import pytest
 from msgspec.msgpack import Ext, encode
@@ -14,7 +15,6 @@ from actors import Actor, Ask, Durable, System
 from actors.durable.store import Change
 from tests.actors.admin.shop import PATIENCE, Customer, Plan, Put, Read, open_shop
 from tests.actors.admin.stores import commit, read_all
-from tests.actors.durable.test_fields import Get, Walker
 from tests.e2e.binaries import needs_program
 
 pytestmark = [pytest.mark.real_loop, needs_program("jq", shutil.which)]
@@ -122,10 +122,25 @@ async def test_an_edit_of_another_part_does_not_discard_an_unreadable_state(tool
     assert await read_all(file) == before
 
 
+class Went(msgspec.Struct):
+    to: str
+    by: str = "foot"
+
+
+class Walker(Actor):
+    at: Durable[str] = "home"
+
+    def apply(self, event: Went) -> None:
+        self.at = f"{event.to} by {event.by}"
+
+    async def receive(self, message: Read) -> str:
+        return self.at
+
+
 async def test_events_that_a_start_has_completed_are_not_edited(tool, file):
     await commit(file, Change("walker", None, [encode(("Went", {"to": place})) for place in ("town", "sea")]))
     async with System(store=file.store) as system:
-        assert await (await system.spawn(Walker, name="walker")).ask(Get(), PATIENCE) == "sea by foot"
+        assert await (await system.spawn(Walker, name="walker")).ask(Read(), PATIENCE) == "sea by foot"
     assert "before its next change" in await edit(tool, file, "walker", "del(.events[0])", status=1)
 
 
