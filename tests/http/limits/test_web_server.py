@@ -84,7 +84,9 @@ async def test_a_slow_handler_and_a_quiet_websocket_keep_their_connections():
             connection.transport.abort()
 
 
-async def test_a_client_that_does_not_read_is_disconnected():
+async def test_a_client_that_does_not_read_is_disconnected(monkeypatch):
+    # The kernel fills the client's window with a delay in real time, which would be progress at any time of the test.
+    monkeypatch.setattr("orchestrator.http.limits.progress.count_kernel_bytes", lambda transport, request: 0)
     async with start_server() as (time, server, clients):
         await clients.connect().send(b"GET /endless HTTP/1.1\r\nHost: a\r\n\r\n")
         await time.advance(STALL_SECONDS - 1)
