@@ -34,6 +34,7 @@ PYTHON
 pip install "$wheels"/podium_actors-*.whl
 pip uninstall --yes podium
 python start_worker.py
+python -m actors --help | grep "Inspect and repair"
 
 pip uninstall --yes podium-actors
 pip install --no-deps --target vendor "$wheels"/podium_actors-*.whl
