@@ -28,7 +28,7 @@ class Window(pydantic.BaseModel, extra="allow"):
     shout: Annotated[str, pydantic.AfterValidator(lambda text: text + "!")] = "a"
     order: Order = GiftOrder(price=Decimal("0.0049"), recipient="ann")
     panes: dict[str, list[Pane]] = {"a": [Pane("", deque([1], 2))]}
-    children: deque[Window] = deque(maxlen=5)
+    children: "deque[Window]" = deque(maxlen=5)  # noqa: UP037 - The lowest pydantic evaluates this too early.
 
 
 def build_window():
