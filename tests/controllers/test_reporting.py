@@ -46,7 +46,5 @@ async def test_a_condition_does_not_claim_that_the_built_in_controller_has_seen_
         await cluster.apply({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": spec})
         await cluster.settle()
         status = (await cluster.get("deployment/web")).status
-        assert ([condition.type for condition in status.conditions], status.get("observedGeneration")) == (
-            ["Audited"],
-            None,
-        )
+        assert [condition.type for condition in status.conditions] == ["Audited"]
+        assert status.get("observedGeneration") is None

@@ -74,8 +74,6 @@ async def test_a_loopback_address_from_dns_is_replaced_for_the_host_of_an_ingres
 
 
 async def test_a_query_that_no_name_server_answers_fails_at_once(names):
-    server, data = (
-        DnsServer(None, domain="cluster.local", host="127.0.0.1", entry_names=names),
-        make_query("a.test", "A").to_wire(),
-    )
+    server = DnsServer(None, domain="cluster.local", host="127.0.0.1", entry_names=names)
+    data = make_query("a.test", "A").to_wire()
     assert from_wire(await server.forward_query(parse_query(data), data, any_size=False)).rcode() == Rcode.SERVFAIL
