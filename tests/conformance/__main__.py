@@ -71,7 +71,6 @@ def start_cluster(
         if is_in_root:
             set_up_network()
             start_engine("docker-containerd-store")
-            subprocess.run(["docker", "load", "--quiet", "--input", programs / IMAGES], check=True)
             user = stack.enter_context(ordinary_user(docker=True))
             daemon = OrdinaryDaemon(user, "podium", runtime, programs / "kubectl")
             daemon.nodes = NODES
@@ -79,8 +78,10 @@ def start_cluster(
             daemon = Daemon(Path(folder, "podium"), runtime, programs / "kubectl", nodes=NODES)
         try:
             daemon.up(*(["--kubernetes-version", version] if version else []))
-            if runtime == "cri":
-                daemon.podium("image", "load", *list_available_images(programs), timeout=1800)
+            if is_in_root:
+                load_images(daemon, programs / IMAGES)
+            elif runtime == "cri":
+                load_images(daemon, *list_available_images(programs))
             yield daemon.kubeconfig
         finally:
             daemon.down()
@@ -91,12 +92,22 @@ def start_podman_cluster(programs: Path, version: str | None) -> Iterator[Podman
     """A new cluster on rootless Podman, in namespaces of its own, with images from the machine's Docker."""
     with start_podman_machine() as machine:
         subprocess.run([*machine.enter, "sh", "-ec", UPLINK_SETUP], check=True)
-        with (machine.user.home / IMAGES).open("wb") as archive:
-            subprocess.run(["docker", "save", *list_available_images(programs)], stdout=archive, check=True)
-        machine.run(f"{USE_OVERLAY}podman load --quiet --input {IMAGES}; rm -f {IMAGES}", timeout=1800)
+        save_images(programs, machine.user.home / IMAGES)
+        machine.run(USE_OVERLAY)
         daemon = PodmanDaemon(machine, programs / "kubectl", NODES)
         daemon.up(*(["--kubernetes-version", version] if version else []))
+        load_images(daemon, machine.user.home / IMAGES)
         yield daemon
+
+
+def save_images(programs: Path, archive: Path) -> None:
+    subprocess.run(["docker", "save", "--output", archive, *list_available_images(programs)], check=True)
+    archive.chmod(0o644)
+
+
+def load_images(daemon: Daemon, *images: str | Path) -> None:
+    """Some tests use the pull policy ``Always``. Without a registry, they need images that the cluster has loaded."""
+    daemon.podium("image", "load", "--kubeconfig", str(daemon.kubeconfig), *map(str, images), timeout=1800)
 
 
 def run_in_root(programs: Path, options: argparse.Namespace) -> int:
@@ -107,7 +118,7 @@ def run_in_root(programs: Path, options: argparse.Namespace) -> int:
         (copies / "output").mkdir(parents=True)
         for name in PROGRAMS:
             shutil.copy(programs / name, copies)
-        subprocess.run(["docker", "save", "--output", copies / IMAGES, *list_available_images(programs)], check=True)
+        save_images(programs, copies / IMAGES)
         command = ["env", "-u", "DOCKER_HOST", sys.executable, "-m", "tests.conformance", *sys.argv[1:], "--in-root"]
         print(f"during the run, {ROOT_SUITE} is {copies}", flush=True)
         try:
