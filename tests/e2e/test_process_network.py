@@ -232,6 +232,21 @@ def test_pods_of_an_earlier_release_go_on_and_get_their_own_network_at_the_next_
 
 
 @pytest.mark.nightly
+def test_the_backup_rolls_an_upgrade_back_after_the_change_of_the_network(machine):
+    (old_tree := machine.user.home / "old").mkdir()
+    use_old = f"PYTHONPATH={extract_release(LAST_SHARED_RELEASE, old_tree)}:$PYTHONPATH"
+    machine.run(f"{use_old}; {UP}")
+    machine.apply(build_service("web", 9000, 8080))
+    machine.start_pod("web", serve("old", 8080))
+    address = machine.get("service/web", ".spec.clusterIP")
+    machine.run(f"{use_old}; podium down --grace-period 0; podium backup create backup.tar.gz")
+    machine.run(UP)
+    machine.wait(f"podium get service web | grep '^web ' | grep -vF {address}")
+    machine.run(f"podium down --grace-period 0; {use_old}; podium backup restore --force backup.tar.gz; {UP}")
+    assert machine.wait(f"{CURL} {address}:9000") == "old"
+
+
+@pytest.mark.nightly
 def test_a_cluster_keeps_its_service_range_while_it_has_a_joined_node(machine):
     machine.deny_pasta()
     machine.run(UP)
