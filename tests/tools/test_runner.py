@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from tools.runner.command import TEST_SELECTORS, main
+from tools.runner.execution import Executor
 from tools.runner.step import Step
 
 pytestmark = pytest.mark.slow
@@ -269,6 +270,20 @@ def test_an_interrupted_run_resumes_with_the_steps_that_did_not_pass(run):
     assert status == 0
     assert output.endswith("\n4 passed, 0 failed\n")
     assert read_runs() == ["a", "b", "c", "b", "c", "d"]
+
+
+def test_a_signal_that_reaches_the_thread_of_a_lane_interrupts_the_run(run, monkeypatch):
+    run_step = Executor.run_step
+
+    def signal_this_thread(executor, step, progress):
+        run_step(executor, counting_step("first"), progress)  # Meanwhile the main thread begins to wait.
+        signal.raise_signal(signal.SIGTERM)
+        return run_step(executor, step, progress)
+
+    monkeypatch.setattr(Executor, "run_step", signal_this_thread)
+    status, output = run(Step("a", "full", "sleep 6000", timeout_seconds=60))
+    assert status == 130
+    assert re.search(r"\na +not run .* interrupted\n", output)
 
 
 def test_a_passed_step_runs_again_only_after_a_change_or_with_restart(run):

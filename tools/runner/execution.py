@@ -8,7 +8,7 @@ import threading
 import time
 from collections import Counter, deque
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -57,7 +57,12 @@ class Executor:
 
         with ThreadPoolExecutor(lanes + 2) as pool:
             others = [(parallel, background)] * (lanes - 1)
-            list(pool.map(run_lane, [(serial, parallel, background), *others, (isolated,), (background,)]))
+            plans = [(serial, parallel, background), *others, (isolated,), (background,)]
+            futures = [pool.submit(run_lane, queues) for queues in plans]
+            while wait(futures, POLL_SECONDS).not_done:
+                pass  # A signal that reaches another thread is handled only when the main thread wakes.
+            for future in futures:
+                future.result()
 
     def log_path(self, step: Step) -> Path:
         return self.output / f"{step.name}.log"
