@@ -82,6 +82,9 @@ def start_cluster(
                 load_images(daemon, programs / IMAGES)
             elif runtime == "cri":
                 load_images(daemon, *list_available_images(programs))
+            else:
+                save_images(programs, Path(folder, IMAGES))
+                load_images(daemon, Path(folder, IMAGES))
             yield daemon.kubeconfig
         finally:
             daemon.down()
