@@ -5,7 +5,7 @@ that an actor with many reminders or entries need not rewrite all of them for ea
 """
 
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from typing import Any
 
@@ -106,7 +106,8 @@ class ActorState:
         self._event_count = self._event_bytes = 0  # stored since the last snapshot
         self._snapshot_bytes = 0
         self._generated_fields: list[str] = []  # of a new actor: those whose initial value may not be constant
-        self._has_stored_events = False  # of the application, at the start
+        self._has_stored_events = False  # of the application
+        self._unknown_paths: Collection[str] = ()  # the stored data that the class lacks, if it has events
         self._loaded = Loaded()
         self._initial_snapshot: bytes | None = None  # of a new actor with events, until it is stored with the first
 
@@ -134,7 +135,7 @@ class ActorState:
         else:
             loader = Loader(self._codec, self._actor, self._fields, self._field_codec, contents.events)
             self._loaded, self._has_stored_events = loader.load(contents.snapshot), bool(contents.events)
-            self._generated_fields = []
+            self._generated_fields, self._unknown_paths = [], loader.unknown_paths or ()
         self._expected_fields = self._field_codec.encode() if contents.events else self._field_codec.encode_restored()
         self._field_codec.trust_values(self._field_codec.types)
 
@@ -194,7 +195,8 @@ class ActorState:
 
     def _apply_event(self, event: Any, stored: bytes) -> None:
         if not self._needs_snapshot:
-            self._needs_snapshot = len(self._events) >= MAX_CHECKED_EVENTS or self._have_fields_changed()
+            prefers_snapshot = len(self._events) >= MAX_CHECKED_EVENTS and not self._unknown_paths
+            self._needs_snapshot = prefers_snapshot or self._have_fields_changed()
         self._actor.apply(event)
         self._events.append(stored)
         if not self._needs_snapshot:
@@ -271,6 +273,7 @@ class ActorState:
     def _append_events(self, snapshot: Snapshot | None) -> Change:
         """A change that appends the recorded events, and replaces the fields below all events with ``snapshot``."""
         events, self._events = self._events, []
+        self._has_stored_events |= bool(events)
         if snapshot is None:
             return self.collect_reminder_change(events)
         self._loaded.before_reply = None
@@ -292,7 +295,16 @@ class ActorState:
         written = self._field_codec.hide_undeclared_defaults()
         return Snapshot(stored_fields, Notes(written) if written else None, self._fields.number)
 
+    def _check_snapshot_loses_nothing(self) -> None:
+        """This class cannot tell whether it has removed the unknown data, or a newer class has added that data."""
+        if self._unknown_paths and self._has_stored_events:
+            names = ", ".join(sorted(self._unknown_paths))
+            cause = f"the class lacks the stored {names}, so a snapshot would lose what the events have added there"
+            remedy = "delete that data in a migration, or keep the events and change fields only with record"
+            raise Unpackable(type(self._actor).__qualname__, "", f"{cause}: {remedy}")
+
     def _build_snapshot_change(self, fields: EncodedFields) -> Change:
+        self._check_snapshot_loses_nothing()
         change = self._replace_state(self._build_snapshot(fields))
         self._expected_fields, self._needs_snapshot, self._events = fields, False, []
         self._initial_snapshot, self._loaded = None, Loaded()
@@ -304,6 +316,7 @@ class ActorState:
             snapshot.reminders = _encode(self.reminders.records) if self.reminders.records else b""
         state = self._encode_snapshot(snapshot)
         self._event_count, self._event_bytes, self._snapshot_bytes = 0, 0, len(state)
+        self._has_stored_events = False
         return Change(self._key, state)
 
     def _encode_snapshot(self, snapshot: Snapshot) -> bytes:

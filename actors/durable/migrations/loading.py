@@ -6,6 +6,7 @@ keep the data as the actor wrote it, so that an instance that only reads takes n
 
 from collections.abc import Callable
 from contextlib import suppress
+from itertools import islice
 from typing import Any
 
 import msgspec
@@ -16,9 +17,14 @@ from actors.durable.fields import DurableFields
 from actors.durable.migrations.conversion import Conversion
 from actors.durable.migrations.plain_data import list_extra_paths
 from actors.durable.snapshot import EncodedFields, Event, Notes, Snapshot, decode_snapshot, list_differences
+from actors.encoding.records import iter_unknown_paths
 from actors.encoding.supplement import split_any, unwrap
 from actors.encoding.typed import TypedCodec
+from actors.encoding.unlisted import UnlistedValues
 from actors.errors import Unpackable
+
+MAX_UNKNOWN_PATHS = 10
+"""A path has the keys of dictionaries, so there may be one for each entry."""
 
 
 class Loaded(msgspec.Struct):
@@ -43,6 +49,8 @@ class Loader:
         self._declared = declared
         self._field_codec = field_codec
         self._events = events
+        self.unknown_paths: set[str] = set()
+        """Where another class has written data that this class lacks. Known only if the store can get events."""
 
     def load(self, stored: Snapshot) -> Loaded:
         """Raises any exception of decoding, migration and ``apply``."""
@@ -55,6 +63,8 @@ class Loader:
             original = self._read(decode_snapshot(earlier.original))
             state = choose_form(self._codec, set(self._field_codec.types), state, original)
         has_new_values = self._field_codec.restore(state.fields, state.written)
+        if self._events or (self._declared.events is not None and not self._declared.large):
+            self._find_unknown_fields(state.written)
         fields = (
             self._prepare(self._field_codec.encode_restored) if has_new_values or self._events or stored.notes else None
         )
@@ -87,6 +97,7 @@ class Loader:
         self._field_codec.restore(state.fields, state.written)
         fields = self._prepare(self._field_codec.encode_restored)
         self._replay_events(state)
+        self.unknown_paths.clear()  # The migrations have taken from the events what is needed.
         return self._include_events(state, fields)
 
     def _prepare(self, encode: Callable[[], EncodedFields]) -> EncodedFields | None:
@@ -104,6 +115,17 @@ class Loader:
         return Loaded(Snapshot(fields, Notes(unchanged), self._declared.number), includes_events=True)
 
     # Events
+
+    def _find_unknown_fields(self, written: EncodedFields) -> None:
+        self.unknown_paths.update(written.keys() - self._declared.types.keys())
+        for name in written.keys() & self._field_codec.types.keys():
+            if written[name] != self._field_codec.get_versions(name)[1]:
+                self._find_unknown_parts(name, getattr(self._actor, name), written[name])
+
+    def _find_unknown_parts(self, name: str, value: Any, body: bytes) -> None:
+        if (room := MAX_UNKNOWN_PATHS - len(self.unknown_paths)) > 0:
+            plain, _ = split_any(UnlistedValues(self._codec.formats).reveal(body))
+            self.unknown_paths.update(islice(iter_unknown_paths(value, self._codec.decode_value(plain), name), room))
 
     def _replay_events(self, state: Conversion) -> bool:
         """Apply the events, and add the defaults of their classes to ``state``. Returns whether there were any."""
@@ -123,6 +145,8 @@ class Loader:
                 return self._replay_event(typed, Event(event.name, event.written))
             raise
         known = typed.encode_wrapped(value)
+        if unwrap(known) != (plain, supplement):
+            self._find_unknown_parts(event.name, value, event.written or event.body)
         if list_extra_paths(self._codec, unwrap(known)[0], plain, event.name):
             body = keep_unknown_data(self._codec, typed, value, plain, known)
             event = Event(event.name, body, event.written or plain)
