@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 
 from actors.codec import Codec
+from actors.durable.exact_entries import WouldLoseData, add_entries, move_entries, refuse_unlisted, remove_entries
 from actors.durable.large.mapping import LargeDict
 from actors.durable.migrations.plain_data import list_extra_paths, mark_hidden_defaults, remove_marks
 from actors.durable.read_back import check_read_back, check_types
@@ -83,14 +84,17 @@ class FieldCodec:
         return has_new_values
 
     def _mark_hidden_defaults(self, name: str, written: bytes) -> None:
-        stored, known = map(self._codec.decode_value, self.get_versions(name))
-        mark_hidden_defaults(stored, self._codec.decode_value(written), known)
+        bodies = (add_entries(self._codec.formats, body) for body in (*self.get_versions(name), written))
+        stored, known, written_data = map(self._codec.decode_value, bodies)
+        mark_hidden_defaults(stored, written_data, known)
         self._marked[name], self._has_marks = self._codec.encode_raw(stored), True
 
     def follow_unknown_data(self, value: Any, stored: bytes, known: bytes) -> None:
         """Remember which parts of ``value``, which was just decoded from ``stored``, have unknown data."""
-        if type(value) not in SCALAR_TYPES and list_extra_paths(self._codec, stored, known, ""):
-            self.unknown.merge(value, stored, known, known)
+        if type(value) not in SCALAR_TYPES:
+            stored, known = (add_entries(self._codec.formats, body) for body in (stored, known))
+            if list_extra_paths(self._codec, stored, known, ""):
+                self.unknown.merge(value, stored, known, known)
 
     def _has_new_defaults(self, name: str, value: Any, body: bytes, stored: bytes) -> bool:
         if self.types[name].declared.has_omitted_defaults:
@@ -201,19 +205,18 @@ class FieldCodec:
         try:
             check_read_back(self._codec, typed, value, *unwrap(body))
             if type(value) not in SCALAR_TYPES and (earlier[0] != earlier[1] or self.unknown.origins):
-                marked = self.unknown.merge(value, *earlier, body)
-        except (ValueError, ItemReplaced) as error:
+                stored, known, current = (add_entries(self._codec.formats, each) for each in (*earlier, body))
+                marked = self.unknown.merge(value, stored, known, current)
+                merged = self._remove_marks(marked, with_defaults=False) if self._has_marks else marked
+                accepted = _add_supplement(self._codec, typed, value, merged, body)
+                body, marked = (body, body) if accepted is None else (accepted, marked)
+        except (ValueError, ItemReplaced, WouldLoseData) as error:
             raise Unpackable(type(self._actor).__qualname__, name, str(error)) from error
-        if marked is not body:
-            merged = self._remove_marks(marked, with_defaults=False) if self._has_marks else marked
-            if (accepted := _add_supplement(self._codec, typed, value, merged, body)) is None:
-                marked = body
-            else:
-                body = accepted
         return self._add_omitted_defaults(name, value, body) if typed.declared.has_omitted_defaults else body, marked
 
     def _remove_marks(self, marked: bytes, *, with_defaults: bool) -> bytes:
-        return self._codec.encode_raw(remove_marks(self._codec.decode_value(marked), with_defaults=with_defaults))
+        plain = self._codec.encode_raw(remove_marks(self._codec.decode_value(marked), with_defaults=with_defaults))
+        return remove_entries(self._codec.formats, plain) if with_defaults else plain
 
     def hide_undeclared_defaults(self) -> EncodedFields:
         """``Notes.written`` for a change of the prepared fields: only the defaults of other classes stay hidden."""
@@ -248,13 +251,20 @@ def decode_named(name: str, typed: TypedCodec, parts: tuple[bytes, bytes]) -> An
 
 def keep_unknown_data(codec: Codec, typed: TypedCodec, value: Any, stored: bytes, known: bytes) -> bytes:
     """``known``, the encoding of ``value``, with the unknown data of ``stored``, if it then reads back equal."""
-    return _add_supplement(codec, typed, value, UnknownData(codec).merge(value, stored, known, known), known) or known
+    stored_plain, known_plain = (add_entries(codec.formats, body) for body in (stored, known))
+    merged = UnknownData(codec).merge(value, stored_plain, known_plain, known_plain)
+    return _add_supplement(codec, typed, value, merged, known) or known
 
 
 def _add_supplement(codec: Codec, typed: TypedCodec, value: Any, merged: bytes, body: bytes) -> bytes | None:
-    """``merged`` with the supplement of ``body``. None unless it is read back as ``value``."""
-    with suppress(ValueError, TypeError):
-        supplement = update_checksums(codec.formats, merged, unwrap(body)[1])
-        check_read_back(codec, typed, value, merged, supplement)
-        return wrap(merged, supplement)
+    """``merged`` with the supplement of ``body``. None unless it is read back as ``value``.
+
+    Raises ``WouldLoseData``.
+    """
+    for with_listed in (True, False):  # With the form of an unknown field, a model is validated when it is read.
+        with suppress(ValueError, TypeError):
+            plain, supplement = move_entries(codec.formats, merged, unwrap(body)[1], with_listed=with_listed)
+            check_read_back(codec, typed, value, plain, supplement)
+            return wrap(plain, supplement)
+    refuse_unlisted(list_extra_paths(codec, merged, add_entries(codec.formats, body), ""))
     return None

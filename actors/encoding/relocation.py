@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from actors.encoding.custom_types import find_registered_base, is_pydantic_model
 from actors.encoding.declared import DeclaredClasses
 from actors.encoding.exact import ExactWriter, Inexact, ModelData
+from actors.encoding.form_parts import list_members
 from actors.encoding.supplement import CLASS_KEY
 from actors.encoding.typed import Formats, Position, TypedCodec, find_parts, loses_zone
 
@@ -167,27 +168,11 @@ def _has_other_class(data: dict[str, Any], exact: Any, typed: TypedCodec | None)
 
 
 def _iter_nested_parts(data: Any, exact: Any) -> Iterator[tuple[Any, Any]]:
-    members: Any = ()
-    match exact, data:
-        case ["model", _, {"root": [_, root]} as fields, *_], _ if len(fields) == 1 and not _has_key(data, "root"):
-            members = [(data, root)]
-        case ["model", _, fields, *_], dict():
-            members = [(data[name], field[1]) for name, field in fields.items() if name in data and field[1:]]
-        case ["record", _, _, attributes], dict():
-            members = [(data[name], item) for name, item in attributes.items() if name in data]
-        case ((["list" | "tuple", *items] | ["deque", ["list", *items], _]), list()) if len(items) == len(data):
-            members = zip(data, items, strict=True)
-        case ["dict" | "OrderedDict", *parts], dict() if len(parts) == 2 * len(data):
-            members = zip(data.values(), parts[1::2], strict=True)
-    for part, item in members:
+    for _, item, part in list_members(exact, data):
         match item, part:
             case (["model", *_], dict()) | (["datetime" | "time", _, _, ["ZoneInfo", _]], str()) if part is not data:
                 yield part, item
         yield from _iter_nested_parts(part, item)
-
-
-def _has_key(data: Any, key: str) -> bool:
-    return isinstance(data, dict) and key in data
 
 
 def _measure(data: Any) -> tuple[type, int]:

@@ -19,7 +19,8 @@ from uuid import UUID
 from actors.encoding.custom_types import SCALAR_TYPES, encode_custom_value, find_registered_base
 from actors.encoding.declared import DeclaredClasses, format_class_name
 from actors.encoding.doubts import JSON_TYPES, is_plain
-from actors.encoding.exact import ExactReader, ExactWriter, Inexact
+from actors.encoding.exact import ExactWriter, Inexact
+from actors.encoding.exact_reader import ExactReader
 
 Shape = list[Any] | None
 """A tag and its arguments. None if the plain forms are the values."""

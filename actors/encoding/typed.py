@@ -18,6 +18,7 @@ import msgspec
 
 from actors.encoding import supplement as placement
 from actors.encoding.annotations import find_class
+from actors.encoding.changed_models import may_be_renamed
 from actors.encoding.custom_types import (
     SCALAR_TYPES,
     Exact,
@@ -30,7 +31,8 @@ from actors.encoding.custom_types import (
 from actors.encoding.declared import DeclaredClasses, needs_stand_ins, read_field_types
 from actors.encoding.difference import Comparison
 from actors.encoding.doubts import JSON_TYPES, Test, build_test, holders, is_plain
-from actors.encoding.exact import ExactReader, ExactWriter, Inexact, ModelData, UnknownZone
+from actors.encoding.exact import ExactWriter, Inexact, ModelData, Unreadable
+from actors.encoding.exact_reader import ExactReader
 from actors.encoding.parts import PartJudge
 from actors.encoding.standalone import AmbiguousKeys, ShapeWriter, apply_shape, describe_without_plain_form
 from actors.errors import Unpackable
@@ -280,7 +282,7 @@ class TypedCodec:
                         return value
                 # The annotation has no model in the place of an unknown one.
                 return self._convert(self._apply_corrections(plain, supplement, None), decode_custom_value)
-            except UnknownZone:
+            except Unreadable:
                 raise
             except Exception:
                 pass  # The plain decoder names the cause.
@@ -291,7 +293,7 @@ class TypedCodec:
         try:
             return self.decode_parts(plain, supplement)
         except msgspec.ValidationError as error:
-            if not self.needs_supplement or isinstance(error, UnknownZone):
+            if not self.needs_supplement or isinstance(error, Unreadable):
                 raise
             try:
                 value = self._convert(self._formats.decode_untyped(plain), decode_stored_value)
@@ -361,11 +363,10 @@ class _RenamedModels:
             number = data[placement.KEY]
             exact, data = self._models[number]
             self.unread.discard(number)
-            written, fields = ModelData(*exact), annotation.model_fields
-            if find_registered_base(annotation) is None and written.fields.keys() <= fields.keys():
+            if find_registered_base(annotation) is None and may_be_renamed(annotation, exact, data):
                 with suppress(Inexact):
                     return ExactReader(self._declared).read_renamed(annotation, exact, data)
-            _warn_about_other_class(self._subject, f"the class {written.name} is not known here")
+            _warn_about_other_class(self._subject, f"the class {ModelData(*exact).name} is not known here")
             data = copy(data)
         return decode_custom_value(annotation, data)
 

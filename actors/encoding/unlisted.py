@@ -6,11 +6,10 @@ A migration gets them as entries of the plain form, because a model that it edit
 from contextlib import suppress
 from typing import Any
 
-import msgspec
-
 from actors.encoding.custom_types import decode_stored_value, is_pydantic_model
-from actors.encoding.declared import DeclaredClasses
-from actors.encoding.exact import ExactReader, Inexact, ModelData
+from actors.encoding.exact import Inexact, ModelData
+from actors.encoding.exact_reader import ExactReader
+from actors.encoding.form_parts import convert_to_plain
 from actors.encoding.records import pair_records
 from actors.encoding.relocation import iter_exact_parts
 from actors.encoding.supplement import CLASS_KEY, UNSET_KEY, split_any, wrap
@@ -42,9 +41,9 @@ class UnlistedValues:
             return  # The model has a format of its own.
         for name, (_, *form) in model.fields.items():
             if name not in data and form:
-                data[name] = _convert_to_plain(form[0])
+                data[name] = convert_to_plain(form[0])
         for name, form in model.private.items():
-            self._private_forms[name, self._formats.encode(data.setdefault(name, _convert_to_plain(form)))] = form
+            self._private_forms[name, self._formats.encode(data.setdefault(name, convert_to_plain(form)))] = form
 
     def absorb(self, typed: TypedCodec, value: Any, plain: bytes) -> bytes:
         """Set the private attributes in ``value`` from its ``plain`` form. Returns that without the unlisted values."""
@@ -65,32 +64,3 @@ class UnlistedValues:
         with suppress(KeyError, Inexact):
             return ExactReader(typed.declared).read(self._private_forms[name, self._formats.encode(data)])
         return load_private_attribute(cls, name, data, decode_stored_value)
-
-
-def _convert_to_plain(form: Any) -> Any:
-    """The plain data of an exact form. No class of the application is needed."""
-    match form:
-        case ["model", *_]:
-            model = ModelData(*form)
-            parts = {name: field[1] for name, field in model.fields.items()}
-            if parts.keys() == {"root"}:
-                return _convert_to_plain(parts["root"])
-            return {name: _convert_to_plain(part) for name, part in (parts | model.extra | model.private).items()}
-        case ["record", _, _, attributes]:
-            return {name: _convert_to_plain(part) for name, part in attributes.items()}
-        case ["list" | "tuple" | "set" | "frozenset", *items]:
-            return list(map(_convert_to_plain, items))
-        case ["dict" | "OrderedDict" | "Counter", *parts]:
-            keys = (tuple(key) if isinstance(key, list) else key for key in map(_convert_to_plain, parts[::2]))
-            return dict(zip(keys, map(_convert_to_plain, parts[1::2]), strict=True))
-        case ["deque", part, _] | ["enum" | "secret", _, part] | ["Pattern", part, _]:
-            return _convert_to_plain(part)
-        case ["json", _, text]:
-            return msgspec.json.decode(text)
-        case ["registered", _, data] | ["bytearray", data]:
-            return data
-        case ["int", text]:
-            return text
-        case [*_]:
-            return msgspec.to_builtins(ExactReader(DeclaredClasses(None)).read(form), enc_hook=str)
-    return form

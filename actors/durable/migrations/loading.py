@@ -148,7 +148,7 @@ class Loader:
         if unwrap(known) != (plain, supplement):
             self._find_unknown_parts(event.name, value, event.written or event.body)
         if list_extra_paths(self._codec, unwrap(known)[0], plain, event.name):
-            body = keep_unknown_data(self._codec, typed, value, plain, known)
+            body = keep_unknown_data(self._codec, typed, value, event.body, known)
             event = Event(event.name, body, event.written or plain)
         self._actor.apply(value)
         return event

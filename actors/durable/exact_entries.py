@@ -1,0 +1,108 @@
+"""Lets the exact forms of models take part in the search for unknown data.
+
+``UnknownData`` compares plain forms. These lack the excluded fields and private attributes of a model, and a model
+inside another one is not even read from them. For the comparison, the exact form of each field and attribute therefore
+becomes an entry of its model's plain form. No such entry is stored.
+"""
+
+from collections.abc import Iterator
+from typing import Any
+
+from actors.encoding.exact import ModelData
+from actors.encoding.form_parts import is_root_model, iter_field_names
+from actors.encoding.relocation import iter_exact_parts
+from actors.encoding.supplement import split_any
+from actors.encoding.typed import Formats, update_checksums
+
+PREFIX = "\0exact "
+"""Begins the key of an entry. The kind and the name follow."""
+LISTED, EXCLUDED, PRIVATE, PART = "listed", "excluded", "private", "part"
+"""The kinds. A *part* is a field inside an excluded or private value, and has no form of its own."""
+
+
+class WouldLoseData(Exception):
+    """A model has unknown data that cannot be stored with its new value."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__(
+            f"a model has the stored value {name}, which its class does not declare and cannot keep: "
+            "declare it, or delete it in a migration"
+        )
+
+
+def add_entries(formats: Formats, body: bytes) -> bytes:
+    """The plain form of ``body`` with the entries."""
+    plain, supplement = split_any(body)
+    if not supplement:
+        return plain
+    tree = formats.decode_untyped(plain)
+    for data, model in _list_models(formats, tree, supplement, []):
+        entries: dict[tuple[str, str], Any] = {(LISTED, name): None for name in model.extra}
+        for name, field in model.fields.items():
+            entries[LISTED if name in data else EXCLUDED, name] = (field, name in model.fields_set)
+        entries |= {(PRIVATE, name): form for name, form in model.private.items()}
+        unlisted = {name: field[-1] for name, field in model.fields.items() if name not in data} | model.private
+        entries |= {(PART, f"{name}.{part}"): None for name in unlisted for part in iter_field_names(unlisted[name])}
+        data.update({f"{PREFIX}{kind} {name}": formats.encode(entry) for (kind, name), entry in entries.items()})
+    return formats.encode(tree)
+
+
+def move_entries(formats: Formats, merged: bytes, supplement: bytes, *, with_listed: bool) -> tuple[bytes, bytes]:
+    """``merged`` without its entries, and ``supplement`` with their forms. Raises ``WouldLoseData``."""
+    supplement = update_checksums(formats, merged, supplement)
+    if PREFIX.encode() not in merged:
+        return merged, supplement
+    tree, corrections = formats.decode_untyped(merged), list[Any]()
+    for data, model in _list_models(formats, tree, supplement, corrections):
+        own = {name: field[-1] for name, field in model.fields.items()} | model.extra | model.private
+        for kind, name, body in _iter_entries(data):
+            owner, _, part = name.partition(".")
+            if kind == PART:
+                if owner in own and part not in iter_field_names(own[owner]):
+                    raise WouldLoseData(name)
+            elif name not in own:
+                entry = formats.decode_untyped(body)
+                if kind == PRIVATE:
+                    model.private[name] = entry
+                elif kind == EXCLUDED or (with_listed and entry and name in data):
+                    model.fields[name], is_set = entry
+                    if is_set:
+                        model.fields_set.append(name)
+    plain = formats.encode(_remove_entries(tree))
+    return plain, update_checksums(formats, plain, formats.encode(corrections) if corrections else b"")
+
+
+def refuse_unlisted(paths: list[str]) -> None:
+    """Raise ``WouldLoseData`` if one of ``paths`` leads to the entry of an excluded field or private attribute."""
+    for path in paths:
+        kind, _, name = path.partition(PREFIX)[2].partition(" ")
+        if kind in (EXCLUDED, PRIVATE):
+            raise WouldLoseData(name)
+
+
+def remove_entries(formats: Formats, merged: bytes) -> bytes:
+    return formats.encode(_remove_entries(formats.decode_untyped(merged))) if PREFIX.encode() in merged else merged
+
+
+def _list_models(formats: Formats, tree: Any, supplement: bytes, valid: list[Any]) -> list[tuple[Any, ModelData]]:
+    return [
+        (data, ModelData(*exact))
+        for data, exact in iter_exact_parts(formats, tree, supplement, valid)
+        if exact[0] == "model" and isinstance(data, dict) and not is_root_model(exact, data)
+    ]
+
+
+def _is_entry(key: Any) -> bool:
+    return isinstance(key, str) and key.startswith(PREFIX)
+
+
+def _iter_entries(data: dict[Any, Any]) -> Iterator[tuple[str, str, bytes]]:
+    for key in filter(_is_entry, data):
+        kind, _, name = key.removeprefix(PREFIX).partition(" ")
+        yield kind, name, data[key]
+
+
+def _remove_entries(data: Any) -> Any:
+    if isinstance(data, dict):
+        return {key: _remove_entries(item) for key, item in data.items() if not _is_entry(key)}
+    return list(map(_remove_entries, data)) if isinstance(data, list) else data

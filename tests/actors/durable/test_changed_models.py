@@ -1,0 +1,209 @@
+"""A model keeps its unlisted values, and those of other versions of its class. SEMANTICS 22.14, 22.15"""
+
+import dataclasses
+from datetime import datetime
+from typing import get_origin
+from zoneinfo import ZoneInfo
+
+import pydantic
+import pytest
+
+from actors import Down, LargeDict, StartFailed, migration
+from actors.testing import MemoryStore
+from tests.actors.durable.holder import act, define_actor, write_value
+
+PARIS = datetime(2027, 7, 1, tzinfo=ZoneInfo("Europe/Paris"))
+SECRET = pydantic.SecretStr("hunter2")
+
+
+def exclude(annotation, default=None):
+    return annotation, pydantic.Field(default, exclude=True)
+
+
+def define(class_name="User", private=None, config=None, validators=None, **fields):
+    """A version of a model. ``private`` is the annotation of the private attribute ``_own``."""
+    fields = {"name": (str, ""), **fields}
+    namespace = {name: default for name, (_, default) in fields.items()} | (validators or {})
+    annotations = {name: annotation for name, (annotation, _) in fields.items()}
+    if private is not None:
+        namespace["_own"], annotations["_own"] = None, private
+    namespace |= {"__annotations__": annotations, "__module__": __name__, "model_config": config or {}}
+    return type(pydantic.BaseModel)(class_name, (pydantic.BaseModel,), namespace)
+
+
+def define_record(*names):
+    return dataclasses.make_dataclass("Address", [(name, str, "") for name in names], module=__name__)
+
+
+class Place:
+    """Where a durable field has a model."""
+
+    def __init__(self, annotate, wrap, find):
+        self.annotate, self.wrap, self.find = annotate, wrap, find
+
+    async def write(self, user):
+        store, annotation = MemoryStore(), self.annotate(type(user))
+        await write_value(store, annotation, self.wrap(annotation, user), self.build_initial(annotation))
+        return store
+
+    def build_initial(self, annotation):
+        return {} if get_origin(annotation) is LargeDict else None
+
+    async def visit(self, store, cls, action=lambda user: None, **members):
+        found, annotation = [], self.annotate(cls)
+
+        def handle(actor):
+            found.append(self.find(actor.value))
+            action(found[0])
+
+        await act(store, define_actor(annotation, self.build_initial(annotation), handle, **members))
+        return found[0]
+
+    async def rename(self, store, cls):
+        for name in ("bob", "cy"):
+            await self.visit(store, cls, lambda user, name=name: setattr(user, "name", name))
+
+
+def build_team(annotation, **fields):
+    return annotation.__args__[0](**fields)
+
+
+PLACES = {
+    "alone": Place(lambda cls: cls | None, lambda _, user: user, lambda value: value),
+    "list": Place(lambda cls: list[cls] | None, lambda _, user: [user], lambda value: value[0]),
+    "large": Place(lambda cls: LargeDict[str, cls], lambda _, user: {"ann": user}, lambda value: value["ann"]),
+    "model": Place(
+        lambda cls: define("Team", lead=(cls | None, None)) | None,
+        lambda annotation, user: build_team(annotation, lead=user),
+        lambda value: value.lead,
+    ),
+    "model-dict-list": Place(
+        lambda cls: define("Team", groups=(dict[str, list[cls]], {})) | None,
+        lambda annotation, user: build_team(annotation, groups={"all": [user]}),
+        lambda value: value.groups["all"][0],
+    ),
+}
+
+
+@pytest.fixture(params=PLACES)
+def place(request):
+    return PLACES[request.param]
+
+
+def build(cls, own=None, **fields):
+    user = cls(name="ann", **fields)
+    if own is not None:
+        user._own = own
+    return user
+
+
+@pytest.mark.parametrize("extra", ["ignore", "allow", "forbid"])
+async def test_an_older_class_keeps_all_that_a_newer_model_has(place, extra):
+    config = {"extra": extra}
+    token = exclude(pydantic.SecretStr | None)
+    newer = define(private=int | None, config=config, note=(str, ""), token=token)
+    store = await place.write(build(newer, 5, note="new", token=SECRET))
+    await place.rename(store, define(config=config))
+    user = await place.visit(store, newer)
+    assert (user.name, user.note, user.token, user._own) == ("cy", "new", SECRET, 5)
+
+
+async def test_an_older_class_keeps_the_zone_of_a_newer_field_and_whether_it_is_set(place):
+    newer = define(at=(datetime | None, None), note=(str, ""))
+    store = await place.write(build(newer, at=PARIS))
+    await place.rename(store, define())
+    user = await place.visit(store, newer)
+    assert (user.at.tzinfo, user.model_fields_set) == (PARIS.tzinfo, {"name", "at"})
+
+
+async def test_an_older_class_shows_no_unlisted_value_of_a_newer_model(place):
+    store = await place.write(build(define(private=int | None, token=exclude(str, "")), 5, token="t"))
+    older = define(config={"extra": "allow"})
+    await place.rename(store, older)
+    assert (await place.visit(store, older)).model_dump() == {"name": "cy"}
+
+
+async def test_the_unlisted_values_of_a_newer_model_move_with_their_item():
+    newer, store = define(private=int | None, token=exclude(str, "")), MemoryStore()
+    await write_value(store, list[newer], [build(newer, number, token=str(number)) for number in (1, 2, 3)], [])
+    await act(store, define_actor(list[define()], [], lambda actor: setattr(actor, "value", actor.value[:0:-1])))
+    users = []
+    await act(store, define_actor(list[newer], [], lambda actor: users.extend(actor.value)))
+    assert [(user.token, user._own) for user in users] == [("3", 3), ("2", 2)]
+
+
+@pytest.mark.parametrize("change", ["type", "record", "name"])
+async def test_unlisted_values_survive_a_change_of_another_field(place, change):
+    token, address = exclude(str, ""), define_record("street")
+    before = define(private=int | None, token=token, age=(int, 0), home=(address | None, None))
+    store = await place.write(build(before, 5, token="t", age=3, home=address("Main")))
+    age = (float if change == "type" else int, 0)
+    home = (define_record("street", "city") | None if change == "record" else address | None, None)
+    fields = {"age": age} if change == "name" else {"age": age, "home": home}
+    after = define("Member" if change == "name" else "User", private=int | None, token=token, **fields)
+    await place.rename(store, after)
+    user = await place.visit(store, after)
+    assert (user.name, user.age, user.token, user._own) == ("cy", 3, "t", 5)
+
+
+async def test_an_excluded_field_survives_a_change_of_its_type(place):
+    store = await place.write(build(define(token=exclude(str, "")), token="hunter2"))
+    assert (await place.visit(store, define(token=exclude(pydantic.SecretStr | None)))).token == SECRET
+
+
+async def test_a_record_in_an_unlisted_value_can_get_a_field(place):
+    before, after = define_record("street"), define_record("street", "city")
+    cls = define(private=before | None, home=exclude(before | None))
+    store = await place.write(build(cls, before("Own"), home=before("Main")))
+    user = await place.visit(store, define(private=after | None, home=exclude(after | None)))
+    assert (user.home, user._own) == (after("Main"), after("Own"))
+
+
+async def test_an_unlisted_value_that_does_not_fit_its_new_type_refuses_the_start_without_showing_itself(place):
+    before = define(token=exclude(str, ""))
+    store = await place.write(build(before, token="hunter2"))
+    with pytest.raises(StartFailed, match="User does not fit its class: token") as raised:
+        await place.visit(store, define(token=exclude(int, 0)))
+    assert "hunter2" not in str(raised.value)
+    assert (await place.visit(store, before)).token == "hunter2"
+
+
+async def test_a_validator_that_has_come_to_object_does_not_cost_the_unlisted_values(place):
+    def refuse(cls, name):
+        raise ValueError("too late")
+
+    store = await place.write(build(define(token=exclude(str, "")), token="t"))
+    validators = {"refuse": pydantic.field_validator("name")(refuse)}
+    assert (await place.visit(store, define(validators=validators, token=exclude(str | None)))).token == "t"
+
+
+@pytest.mark.parametrize("name", ["home", "_own"])
+async def test_a_save_is_refused_if_a_record_in_an_unlisted_value_has_an_unknown_field(name):
+    def define_holder(record):
+        return define(private=record | None) if name == "_own" else define(home=exclude(record | None))
+
+    place, newer, older = PLACES["alone"], define_record("street", "city"), define_record("street")
+    user = build(define_holder(newer))
+    setattr(user, name, newer("Main", "Rome"))
+    store = await place.write(user)
+    with pytest.raises(Down, match=f"{name}.city.*delete it in a migration"):
+        await place.rename(store, define_holder(older))
+    assert getattr(await place.visit(store, define_holder(newer)), name) == newer("Main", "Rome")
+
+    @migration(1, defaults=True)
+    def delete_city(self, saved):
+        del saved["value"][name]["city"]
+        return saved
+
+    user = await place.visit(store, define_holder(older), lambda user: setattr(user, "name", "bob"), step=delete_city)
+    assert getattr(user, name) == older("Main")
+
+
+async def test_a_migration_converts_an_excluded_field_that_does_not_fit():
+    @migration(1, defaults=True)
+    def measure(self, saved):
+        saved["value"]["token"] = len(saved["value"]["token"])
+        return saved
+
+    store = await PLACES["alone"].write(build(define(token=exclude(str, "")), token="abc"))
+    assert (await PLACES["alone"].visit(store, define(token=exclude(int, 0)), step=measure)).token == 3
