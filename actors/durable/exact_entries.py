@@ -68,20 +68,27 @@ def move_entries(formats: Formats, merged: bytes, supplement: bytes, *, with_lis
                     model.fields[name], is_set = entry
                     if is_set:
                         model.fields_set.append(name)
-    plain = formats.encode(_remove_entries(tree))
+    plain = formats.encode(strip_entries(tree))
     return plain, update_checksums(formats, plain, formats.encode(corrections) if corrections else b"")
 
 
-def refuse_unlisted(paths: list[str]) -> None:
-    """Raise ``WouldLoseData`` if one of ``paths`` leads to the entry of an excluded field or private attribute."""
-    for path in paths:
-        kind, _, name = path.partition(PREFIX)[2].partition(" ")
-        if kind in (EXCLUDED, PRIVATE):
-            raise WouldLoseData(name)
+def is_unlisted_entry(key: Any) -> bool:
+    """Whether ``key`` is that of an excluded field, a private attribute, or a part of one."""
+    return _is_entry(key) and not key.startswith(PREFIX + LISTED)
+
+
+def name_paths(paths: list[str], *, only_unlisted: bool = False) -> list[str]:
+    """``paths`` with the names of the entries in place of their keys. A listed field has its own path."""
+    parts = [path.partition(PREFIX) for path in paths]
+    return [
+        head + entry.partition(" ")[2]
+        for head, _, entry in parts
+        if (not entry.startswith(LISTED) if entry else not only_unlisted)
+    ]
 
 
 def remove_entries(formats: Formats, merged: bytes) -> bytes:
-    return formats.encode(_remove_entries(formats.decode_untyped(merged))) if PREFIX.encode() in merged else merged
+    return formats.encode(strip_entries(formats.decode_untyped(merged))) if PREFIX.encode() in merged else merged
 
 
 def _list_models(formats: Formats, tree: Any, supplement: bytes, valid: list[Any]) -> list[tuple[Any, ModelData]]:
@@ -102,7 +109,13 @@ def _iter_entries(data: dict[Any, Any]) -> Iterator[tuple[str, str, bytes]]:
         yield kind, name, data[key]
 
 
-def _remove_entries(data: Any) -> Any:
-    if isinstance(data, dict):
-        return {key: _remove_entries(item) for key, item in data.items() if not _is_entry(key)}
-    return list(map(_remove_entries, data)) if isinstance(data, list) else data
+def strip_entries(data: Any, known: Any = ...) -> Any:
+    """A decoded plain form without its entries, or without those that ``known`` has in the same place."""
+    if known is ...:
+        known = data
+    if isinstance(data, dict) and isinstance(known, dict):
+        kept = (key for key in data if not (_is_entry(key) and key in known))
+        return {key: strip_entries(data[key], known.get(key)) for key in kept}
+    if isinstance(data, list) and isinstance(known, list):
+        return [*map(strip_entries, data, known, strict=False), *data[len(known) :]]
+    return data

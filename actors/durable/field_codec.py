@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from actors.codec import Codec
-from actors.durable.exact_entries import WouldLoseData, add_entries, move_entries, refuse_unlisted, remove_entries
+from actors.durable.exact_entries import WouldLoseData, add_entries, move_entries, name_paths, remove_entries
 from actors.durable.large.mapping import LargeDict
 from actors.durable.migrations.plain_data import list_extra_paths, mark_hidden_defaults, remove_marks
 from actors.durable.read_back import check_read_back, check_types
@@ -249,6 +249,16 @@ def decode_named(name: str, typed: TypedCodec, parts: tuple[bytes, bytes]) -> An
     return value
 
 
+def list_unknown_paths(codec: Codec, name: str, value: Any, stored: bytes, known: bytes) -> list[str]:
+    """The data in ``stored`` that ``value``, whose encoding is ``known``, does not have."""
+    stored, data = add_entries(codec.formats, stored), codec.decode_value(add_entries(codec.formats, known))
+    add_omitted_defaults(value, data)
+    if not list_extra_paths(codec, stored, known := codec.encode_raw(data), name):
+        return []
+    merged = UnknownData(codec, keeps_twins=False).merge(value, stored, known, known)  # It pairs the members of sets.
+    return name_paths(list_extra_paths(codec, merged, known, name))
+
+
 def keep_unknown_data(codec: Codec, typed: TypedCodec, value: Any, stored: bytes, known: bytes) -> bytes:
     """``known``, the encoding of ``value``, with the unknown data of ``stored``, if it then reads back equal."""
     stored_plain, known_plain = (add_entries(codec.formats, body) for body in (stored, known))
@@ -266,5 +276,7 @@ def _add_supplement(codec: Codec, typed: TypedCodec, value: Any, merged: bytes, 
             plain, supplement = move_entries(codec.formats, merged, unwrap(body)[1], with_listed=with_listed)
             check_read_back(codec, typed, value, plain, supplement)
             return wrap(plain, supplement)
-    refuse_unlisted(list_extra_paths(codec, merged, add_entries(codec.formats, body), ""))
+    lost = list_extra_paths(codec, merged, add_entries(codec.formats, body), "")
+    if names := name_paths(lost, only_unlisted=True):
+        raise WouldLoseData(names[0].removeprefix("."))
     return None

@@ -11,6 +11,9 @@ counterpart in the last save, which is the first of these:
 
 Any other item of a list is new. If it takes the place of an item with unknown data, it could also be a copy of which
 nothing shows that, so the save is refused.
+
+The excluded fields and private attributes of a model are often secrets and caches. They go only to the same object, an
+equal one or a copy, and cause no refusal.
 """
 
 from collections import defaultdict
@@ -20,6 +23,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from actors.codec import Codec
+from actors.durable.exact_entries import is_unlisted_entry, strip_entries
 from actors.durable.large.references import has_other_owner, is_shared
 from actors.durable.migrations.plain_data import has_written_extras, pair_by_content
 from actors.encoding.custom_types import is_pydantic_model, is_record
@@ -74,8 +78,9 @@ _NO_MEMBER = _Member(_ABSENT, None, False)
 class UnknownData:
     """Follows the objects of one instance that have unknown data, and their direct members."""
 
-    def __init__(self, codec: Codec) -> None:
+    def __init__(self, codec: Codec, *, keeps_twins: bool = True) -> None:
         self._codec = codec
+        self._keeps_twins = keeps_twins  # the further stored items that one member of a set stands for
         self.origins: dict[int, _Origin] = {}
         """By the ID of the object. Each has one reference to its object."""
         self._prune_at = MIN_PRUNED
@@ -117,6 +122,8 @@ class UnknownData:
                 self._prune()  # The table may have a list that the actor has dropped, with the original in it.
             gone = list(filter(self._forget_if_gone, sources))
             earlier = gone[0] if earlier is _NEW and len(gone) == 1 else earlier
+            if in_model and current != earlier.known and not any(_is_same(form, earlier) for form in sources):
+                earlier = _drop_unlisted(earlier)
         if not (type(earlier.stored) is type(earlier.known) is type(current) and _is_like(value, current, earlier)):
             earlier = Form(type(current)(), type(current)())
         merged: Any
@@ -137,7 +144,7 @@ class UnknownData:
         if in_model and isinstance(value, _SETS):  # pydantic may dump a set in another order.
             return {}
         members = {}
-        for box in split_value(value, data)[1]:
+        for box in split_value(value, data, has_every_model=True)[1]:
             origin = self.origins.get(id(box[0]))
             is_own = not has_other_owner(box) if origin is None else origin.owner is not None
             members[box[1]] = _Member(box[0], data if box[1] is WHOLE else data[box[1]], is_own)
@@ -203,7 +210,7 @@ class UnknownData:
             self._merge(value, _NEW if match is None else forms[match], data, in_model=in_model)
             for value, match, data in zip(values, matches, current, strict=True)
         ]
-        return merged + [twin for twin, item in twins if is_set and item in current]
+        return merged + [twin for twin, item in twins if is_set and self._keeps_twins and item in current]
 
     def _match_items(self, values: list[Any], forms: list[Form], items: list[Any], in_model: bool) -> list[int | None]:
         """For each of ``items``, the position of its counterpart in ``forms``."""
@@ -213,7 +220,7 @@ class UnknownData:
 
         def take(form: Form) -> int | None:
             positions = unmatched[encode(form.known)]
-            same = (index for index in reversed(range(len(positions))) if forms[positions[index]].stored == form.stored)
+            same = (index for index in reversed(range(len(positions))) if _is_same(forms[positions[index]], form))
             return positions.pop(next(same, -1)) if positions else None
 
         origins = [self.origins.get(id(value)) for value in values]
@@ -229,6 +236,19 @@ class UnknownData:
             if len(sources) == 1:
                 matches[position] = take(sources[0])
         return matches
+
+
+def _is_same(form: Form, other: Form) -> bool:
+    """The entry of a known field has the unknown data inside that field only after it was stored and read."""
+    if form.stored == other.stored:
+        return True
+    return bool(strip_entries(form.stored, form.known) == strip_entries(other.stored, other.known))
+
+
+def _drop_unlisted(form: Form) -> Form:
+    if not isinstance(form.stored, dict):
+        return form
+    return form._replace(stored={key: data for key, data in form.stored.items() if not is_unlisted_entry(key)})
 
 
 def _is_like(value: Any, data: Any, earlier: Form) -> bool:
@@ -252,7 +272,7 @@ def _iter_replacements(
     for position, form in enumerate(forms):
         if position in kept:
             previous = position if is_ordered else -1
-        elif has_written_extras(form.stored, form.known):
+        elif has_written_extras(strip_entries(form.stored), form.known):
             lost[previous].append(form)
     previous = -1
     for position, match in enumerate(matches):

@@ -1,78 +1,219 @@
-"""Keeps the private attributes and excluded fields of a model whose class has changed, or that of one of its parts.
+"""Gives models their *unlisted* values back after a change of classes: private attributes and excluded fields.
 
-Such a model is validated from its plain form, which lacks these values.
+If an exact form does not fit, the model is validated from its plain form, which lacks these values. The application's
+validators thus see only plain data. Afterwards each model of the result is matched with its form: by its place if
+their fields agree, and otherwise by those fields, because a set or a validator may have changed the order.
 """
 
-from collections.abc import Callable
-from contextlib import suppress
-from typing import Any
+from collections import defaultdict, deque
+from collections.abc import Iterator
+from typing import Any, NamedTuple
 
-from actors.encoding.custom_types import decode_stored_value
-from actors.encoding.exact import Inexact, ModelData, UnlistedMisfit
-from actors.encoding.form_parts import convert_to_plain, has_unlisted_values, is_model, list_members, select_excluded
-from actors.encoding.records import WHOLE
+from msgspec import Struct
+from msgspec.structs import force_setattr
 
-Read = Callable[[Any, Any], Any]
-"""Converts an exact form, with its plain form, to a value."""
+from actors.encoding.custom_types import is_pydantic_model, list_record_fields
+from actors.encoding.declared import DeclaredClasses, compute_field_signatures
+from actors.encoding.exact import ModelData, UnlistedMisfit
+from actors.encoding.form_converter import FormConverter
+from actors.encoding.form_parts import is_model, is_simple, iter_members, list_members
+from actors.encoding.records import WHOLE, split_value
 
-
-def complete_input(read: Read, cls: Any, data: ModelData, values: dict[str, Any], plain: Any) -> Any:
-    """The input of the validation of ``cls``; ``plain`` itself if it lacks nothing. ``values`` have been read."""
-    form, wanted, parts = list(data), cls.__pydantic_fields__.keys() - values.keys(), {}
-    for key, member, part in list_members(form, plain):
-        if key is WHOLE:
-            return _restore_models(read, member, part) if wanted else plain
-        if key in wanted and has_unlisted_values(member, part):
-            parts[key] = _restore_models(read, member, part)
-    for name, member in select_excluded(form, plain).items():
-        if name in wanted and (
-            cls.__pydantic_fields__[name].exclude or not cls.__pydantic_decorators__.model_serializers
-        ):
-            parts[name] = _convert(read, member)
-    return plain | parts if parts else plain
+_SETS = (set, frozenset)
 
 
-def convert_private(read: Read, cls: Any, name: str, form: Any) -> Any:
-    """The value of a private attribute that has a class which has changed. Raises ``UnlistedMisfit``."""
-    from actors.encoding.pydantic_models import load_private_attribute  # pydantic is optional
+class _Source(NamedTuple):
+    """The exact form of a model. ``plain`` is None if it is not known, as inside a set."""
 
-    try:
-        return load_private_attribute(cls, name, _convert(read, form), decode_stored_value)
-    except (ValueError, TypeError) as error:
-        raise UnlistedMisfit(f"{cls.__qualname__}.{name} does not fit its annotation") from error
+    model: ModelData
+    plain: Any
 
 
-def may_be_renamed(cls: Any, form: Any, plain: Any) -> bool:
-    """Whether to read the form of a model with an unknown class as ``cls``, rather than only its plain form."""
-    written, fields = ModelData(*form), cls.__pydantic_fields__.keys()
-    if written.fields.keys() <= fields or not written.private.keys().isdisjoint(cls.__private_attributes__):
-        return True
-    excluded = select_excluded(form, plain)
-    nested = (key for key, member, part in list_members(form, plain) if has_unlisted_values(member, part))
-    return not fields.isdisjoint((*excluded, *nested))
+def restore_unlisted(declared: DeclaredClasses, value: Any, tree: Any, forms: list[tuple[Any, Any]]) -> Any:
+    """Complete ``value``, which has the plain form ``tree``. ``forms`` has the exact and plain forms of its parts.
+
+    Raises ``UnlistedMisfit``.
+    """
+    sources = {
+        id(source.plain if isinstance(source.plain, dict) else source.model): source
+        for form, plain in forms
+        for source in _iter_sources(form, plain)
+    }
+    if not sources:
+        return value
+    restorer = _Restorer(declared, value)
+    restorer.match(list(sources.values()), dict(_iter_places(value, tree)))
+    return _rebuild_sets(value) if restorer.has_changed_hashes else value
 
 
-def describe_misfit(cls: type, error: Exception) -> str:
-    """The text of a pydantic error would quote the values, which may be secrets."""
-    details = error.errors() if hasattr(error, "errors") else []
-    causes = (f"{'.'.join(map(str, detail['loc']))}: {detail['msg']}" for detail in details)
-    return f"{cls.__qualname__} does not fit its class: {next(causes, type(error).__name__)}"
+class _Restorer:
+    def __init__(self, declared: DeclaredClasses, value: Any) -> None:
+        self._declared = declared
+        self._converter = FormConverter(declared)
+        self._free = {id(model): model for model in _iter_models(value)}
+        self.has_changed_hashes = False
+
+    def match(self, sources: list[_Source], places: dict[int, Any]) -> None:
+        others = defaultdict[str, list[_Source]](list)
+        for source in sources:
+            target = places.get(id(source.plain))
+            if target is not None and self._agree(source, target):
+                self._assign(source, target)
+            else:
+                others[source.model.name].append(source)
+        for name, group in others.items():
+            cls = self._declared.find(name)
+            unmatched = group
+            for candidate in [cls] if cls else dict.fromkeys(map(type, self._free.values())):
+                unmatched = self._match_by_fields(unmatched, candidate, places)
+            keeps_order = all(id(source.plain) in places for source in group) and len(unmatched) == len(group)
+            for source in unmatched:
+                if keeps_order and id(places[id(source.plain)]) in self._free:  # A validator has changed a field.
+                    self._assign(source, places[id(source.plain)])
+                elif any(type(model) is cls and self._select(source, cls) for model in self._free.values()):
+                    raise _build_ambiguity(name)
+
+    def _agree(self, source: _Source, target: Any) -> bool:
+        names = _list_comparable_fields([source], type(target))
+        return self._describe(source, names) == _describe_target(target, names)
+
+    def _match_by_fields(self, sources: list[_Source], cls: Any, places: dict[int, Any]) -> list[_Source]:
+        """Returns the sources that no free instance of ``cls`` agrees with."""
+        if not is_pydantic_model(cls) or not any(self._select(source, cls) for source in sources):
+            return sources
+        names, unmatched = _list_comparable_fields(sources, cls), []
+        targets, twins = defaultdict[str, list[Any]](list), defaultdict[str, list[_Source]](list)
+        for model in self._free.values():
+            if type(model) is cls:
+                targets[_describe_target(model, names)].append(model)
+        for source in sources:
+            twins[self._describe(source, names)].append(source)
+        for key, group in twins.items():
+            if key not in targets:
+                unmatched += group
+            elif len({repr(self._select(source, cls)) for source in group}) == 1:
+                for source, target in zip(group, targets[key], strict=False):
+                    self._assign(source, target)
+            elif not all(any(self._has_values(source, target) for target in targets[key]) for source in group):
+                raise _build_ambiguity(group[0].model.name)
+        return unmatched
+
+    def _describe(self, source: _Source, names: list[str]) -> str:
+        fields = source.model.fields
+        return repr(
+            [self._converter.build(fields[name][1]) if fields[name][1:] else source.plain[name] for name in names]
+        )
+
+    def _select(self, source: _Source, cls: Any) -> dict[str, Any]:
+        """The forms of the unlisted values that ``cls`` declares."""
+        fields, has_own_format = cls.__pydantic_fields__, bool(cls.__pydantic_decorators__.model_serializers)
+        listed = source.plain if isinstance(source.plain, dict) and not cls.__pydantic_root_model__ else None
+        forms = {name: form for name, form in source.model.private.items() if name in cls.__private_attributes__}
+        for name, (_, *form) in source.model.fields.items():
+            if name not in fields or not form or name in (listed or ()):
+                continue
+            if fields[name].exclude or (listed is not None and not has_own_format):
+                forms[name] = form[0]
+        return forms
+
+    def _read_values(self, source: _Source, cls: Any) -> dict[str, Any]:
+        convert, fields = self._converter.convert, source.model.fields
+        forms = self._select(source, cls)
+        return {name: convert(cls, name, fields[name][0] if name in fields else None, forms[name]) for name in forms}
+
+    def _has_values(self, source: _Source, target: Any) -> bool:
+        return all(
+            getattr(target, name, None) == value for name, value in self._read_values(source, type(target)).items()
+        )
+
+    def _assign(self, source: _Source, target: Any) -> None:
+        self._free.pop(id(target), None)
+        for name, value in self._read_values(source, type(target)).items():
+            if name in source.model.private:
+                target.__pydantic_private__[name] = value
+            else:
+                vars(target)[name] = value
+                target.model_fields_set.update({name}.intersection(source.model.fields_set))
+                self.has_changed_hashes |= target.__hash__ is not None
 
 
-def _convert(read: Read, form: Any) -> Any:
-    return _restore_models(read, form, convert_to_plain(form, with_private=False))
+def _build_ambiguity(name: str) -> UnlistedMisfit:
+    return UnlistedMisfit(
+        f"after a change of classes, it is unclear which {name.rpartition(':')[2]} gets which private attributes and "
+        "excluded fields: undo that change"
+    )
 
 
-def _restore_models(read: Read, form: Any, plain: Any) -> Any:
-    """``plain`` with instances in place of the models that have unlisted values."""
-    if not has_unlisted_values(form, plain):
-        return plain
-    parts = {}
+def _list_comparable_fields(sources: list[_Source], cls: Any) -> list[str]:
+    """Those that validation leaves as they are, unless the application converts them."""
+    return [
+        name
+        for name, signature in compute_field_signatures(cls).items()
+        if not cls.__pydantic_fields__[name].exclude and all(_is_comparable(each, name, signature) for each in sources)
+    ]
+
+
+def _is_comparable(source: _Source, name: str, signature: int) -> bool:
+    field = source.model.fields.get(name)
+    is_listed = not isinstance(source.plain, dict) or name in source.plain
+    return field is not None and field[0] == signature and is_listed and is_simple(field[-1])
+
+
+def _describe_target(model: Any, names: list[str]) -> str:
+    return repr([getattr(model, name, None) for name in names])
+
+
+def _iter_sources(form: Any, plain: Any) -> Iterator[_Source]:
+    """The models in ``form`` that may have unlisted values, without those inside such values."""
     if is_model(form):
-        with suppress(Inexact):
-            return read(form, plain)
-        parts = {name: _convert(read, member) for name, member in select_excluded(form, plain).items()}
-    parts |= {key: _restore_models(read, member, part) for key, member, part in list_members(form, plain)}
-    if WHOLE in parts:
-        return parts[WHOLE]
-    return plain | parts if isinstance(plain, dict) else list(parts.values()) if parts else plain
+        model = ModelData(*form)
+        if model.private or not isinstance(plain, dict) or not model.fields.keys() <= plain.keys():
+            yield _Source(model, plain)
+    if members := list_members(form, plain):
+        for _, member, part in members:
+            yield from _iter_sources(member, part)
+    elif not (is_model(form) and isinstance(plain, dict)):
+        for member in iter_members(form):
+            yield from _iter_sources(member, None)
+
+
+def _iter_places(value: Any, data: Any) -> Iterator[tuple[int, Any]]:
+    """The models outside of sets, each with the ID of its plain form."""
+    if is_pydantic_model(type(value)) and isinstance(data, dict | list):
+        yield id(data), value
+    if not isinstance(value, _SETS):
+        for member, key, _ in split_value(value, data, has_every_model=True)[1]:
+            if key is not WHOLE or not is_pydantic_model(type(member)):
+                yield from _iter_places(member, data if key is WHOLE else data[key])
+
+
+def _list_attributes(value: Any) -> list[str]:
+    cls = type(value)
+    if is_pydantic_model(cls):
+        return [name for name, field in cls.__pydantic_fields__.items() if not field.exclude]
+    return [] if isinstance(value, tuple) else list(list_record_fields(cls) or ())
+
+
+def _iter_models(value: Any) -> Iterator[Any]:
+    if is_pydantic_model(type(value)):
+        yield value
+    members = [getattr(value, name, None) for name in _list_attributes(value)]
+    if isinstance(value, dict | list | tuple | deque | set | frozenset):
+        members += value.values() if isinstance(value, dict) else value
+    for member in members:
+        yield from _iter_models(member)
+
+
+def _rebuild_sets(value: Any) -> Any:
+    """The hash of a frozen model includes its excluded fields."""
+    for name in _list_attributes(value):
+        if (member := _rebuild_sets(old := getattr(value, name, None))) is not old:
+            force_setattr(value, name, member) if isinstance(value, Struct) else object.__setattr__(value, name, member)
+    if isinstance(value, _SETS):
+        return type(value)(list(map(_rebuild_sets, value)))
+    if isinstance(value, tuple):
+        return getattr(value, "_make", type(value))(map(_rebuild_sets, value))
+    if isinstance(value, dict | list | deque):
+        for key in list(value) if isinstance(value, dict) else range(len(value)):
+            value[key] = _rebuild_sets(value[key])
+    return value

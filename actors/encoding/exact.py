@@ -41,7 +41,7 @@ class UnknownZone(Unreadable):
 
 
 class UnlistedMisfit(Unreadable):
-    """A model would be read only without its private attributes or excluded fields."""
+    """A private attribute or an excluded field does not fit the classes of this process."""
 
 
 class Form(NamedTuple):

@@ -12,7 +12,6 @@ from zoneinfo import ZoneInfoNotFoundError
 import msgspec
 
 from actors.encoding import custom_types
-from actors.encoding.changed_models import complete_input, convert_private, describe_misfit
 from actors.encoding.custom_types import is_pydantic_model, list_record_fields
 from actors.encoding.declared import (
     DeclaredClasses,
@@ -21,7 +20,7 @@ from actors.encoding.declared import (
     format_class_name,
     is_empty_for_any_class,
 )
-from actors.encoding.exact import FORMS, Inexact, ModelData, UnknownZone, UnlistedMisfit, Unreadable
+from actors.encoding.exact import FORMS, Inexact, ModelData, UnknownZone
 
 
 class ExactReader:
@@ -30,6 +29,8 @@ class ExactReader:
     def __init__(self, declared: DeclaredClasses) -> None:
         self._declared = declared
         self._renamed: dict[str, type] = {}  # by the name that the writer used
+        self.is_exact = True
+        """False after a field was left to validation, although it has an exact form."""
 
     def is_unknown_model(self, data: Any) -> bool:
         """Whether ``data`` is a model whose class has another name here, or does not exist."""
@@ -49,7 +50,7 @@ class ExactReader:
             if tag in FORMS:
                 return FORMS[tag].join(*[self.read(part) if type(part) is list else part for part in data[1:]])
             return self._read_model(ModelData(*data), plain) if tag == "model" else self._read_instance(*data)
-        except Inexact, Unreadable:
+        except Inexact, UnknownZone:
             raise
         except ZoneInfoNotFoundError as error:
             raise UnknownZone(f"{error.args[0]}: install the package tzdata") from error
@@ -79,21 +80,14 @@ class ExactReader:
         if not is_pydantic_model(cls):
             raise Inexact(f"{data.name} is not a model")
         values = self._read_fields(cls, data, plain)
-        private = self._read_private(cls, data.private) if data.private else {}
+        private = {name: self.read(item) for name, item in data.private.items() if name in cls.__private_attributes__}
         plain = plain if data.plain is None else data.plain
         if not data.complete:
             plain = _limit_edited_fields(cls, data, plain)
-        completed = plain
-        if len(values) < len(data.fields) and plain is not msgspec.UNSET:
-            completed = complete_input(self.read, cls, data, values, plain)
-        has_unlisted = completed is not plain
-        try:
-            model = _create_or_validate_model(cls, data, values, set(private), completed, has_unlisted=has_unlisted)
-        except Exception as error:
-            if not has_unlisted:
-                raise
-            raise UnlistedMisfit(describe_misfit(cls, error)) from error
+        model = _create_or_validate_model(cls, data, values, set(private), plain)
         vars(model).update(values)
+        if len(values) < len(data.fields) and (data.fields.keys() - values.keys()) & cls.__pydantic_fields__.keys():
+            self.is_exact = False
         if model.__pydantic_extra__ is not None:
             extra = {name: self.read(item) for name, item in data.extra.items() if name not in vars(model)}
             model.__pydantic_extra__.update(extra)
@@ -103,16 +97,6 @@ class ExactReader:
         model.model_fields_set.difference_update(values)
         model.model_fields_set.update(known_names.intersection(data.fields_set))
         return model
-
-    def _read_private(self, cls: Any, forms: dict[str, Any]) -> dict[str, Any]:
-        values = {}
-        for name, form in forms.items():
-            if name in cls.__private_attributes__:
-                try:
-                    values[name] = self.read(form)
-                except Inexact:
-                    values[name] = convert_private(self.read, cls, name, form)
-        return values
 
     def _read_fields(self, cls: type, data: ModelData, plain: Any) -> dict[str, Any]:
         """The values of the fields that have the same type here."""
@@ -186,13 +170,8 @@ def _create_record(cls: Any, attributes: dict[str, Any]) -> Any:
     return record
 
 
-def _create_or_validate_model(
-    cls: Any, data: ModelData, values: dict[str, Any], private: set[str], plain: Any, *, has_unlisted: bool
-) -> Any:
-    """Validate a model if it is incomplete or its class has changed. A migrating class clears ``values``.
-
-    If ``plain`` has unlisted values, no caller could fall back on it, so the objections of validators do not count.
-    """
+def _create_or_validate_model(cls: Any, data: ModelData, values: dict[str, Any], private: set[str], plain: Any) -> Any:
+    """Validate a model if it is incomplete or its class has changed. A migrating class clears ``values``."""
     import actors.encoding.pydantic_models as models  # pydantic is optional
 
     fields = cls.__pydantic_fields__
@@ -214,7 +193,7 @@ def _create_or_validate_model(
     except ValueError:
         if not lacks_values:
             return models.create_model(cls, values, private)
-        if (data.complete and not has_unlisted) or not is_map:
+        if data.complete or not is_map:
             raise
         model = models.load_stored_model(cls, {**excluded, **plain}, custom_types.decode_stored_value)
     if migrates:

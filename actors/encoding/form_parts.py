@@ -1,7 +1,6 @@
 """Relates exact forms to plain data. No class of the application is needed."""
 
 from collections.abc import Iterator
-from functools import partial
 from typing import Any
 
 import msgspec
@@ -35,19 +34,22 @@ def is_root_model(form: Any, plain: Any) -> bool:
     return ModelData(*form).fields.keys() == {"root"} and not (isinstance(plain, dict) and "root" in plain)
 
 
-def select_excluded(form: Any, plain: Any) -> dict[str, Any]:
-    """The exact forms of the fields that the plain form of a model lacks."""
-    model = ModelData(*form)
-    if not isinstance(plain, dict) or is_root_model(form, plain):
-        return {}
-    return {name: field[1] for name, field in model.fields.items() if name not in plain and field[1:]}
+def iter_members(form: Any) -> Iterator[Any]:
+    """The forms of the fields or items of ``form``, without private attributes."""
+    match form:
+        case ["model", _, fields, *_]:
+            yield from (field[1] for field in fields.values() if field[1:])
+        case ["record", _, _, attributes]:
+            yield from attributes.values()
+        case [tag, *parts] if tag in FORMS:
+            yield from parts
 
 
-def has_unlisted_values(form: Any, plain: Any) -> bool:
-    """Whether a model in ``form`` has a private attribute or an excluded field."""
-    if is_model(form) and (ModelData(*form).private or select_excluded(form, plain)):
+def is_simple(form: Any) -> bool:
+    """Whether ``form`` has only scalars, and standard values other than sets."""
+    if not isinstance(form, list):
         return True
-    return any(has_unlisted_values(member, part) for _, member, part in list_members(form, plain))
+    return form[0] in FORMS and form[0] not in ("set", "frozenset") and all(map(is_simple, form[1:]))
 
 
 def iter_field_names(form: Any) -> Iterator[str]:
@@ -66,26 +68,25 @@ def iter_field_names(form: Any) -> Iterator[str]:
         yield from iter_field_names(member)
 
 
-def convert_to_plain(form: Any, *, with_private: bool = True) -> Any:
-    """The plain data of an exact form, with the excluded fields of its models."""
-    convert = partial(convert_to_plain, with_private=with_private)
+def convert_to_plain(form: Any) -> Any:
+    """The plain data of an exact form, with the unlisted values of its models."""
     match form:
         case ["model", *_]:
             model = ModelData(*form)
             parts = {name: field[1] for name, field in model.fields.items()}
             if parts.keys() == {"root"}:
-                return convert(parts["root"])
-            parts |= model.extra | (model.private if with_private else {})
-            return {name: convert(part) for name, part in parts.items()}
+                return convert_to_plain(parts["root"])
+            parts |= model.extra | model.private
+            return {name: convert_to_plain(part) for name, part in parts.items()}
         case ["record", _, _, attributes]:
-            return {name: convert(part) for name, part in attributes.items()}
+            return {name: convert_to_plain(part) for name, part in attributes.items()}
         case ["list" | "tuple" | "set" | "frozenset", *items]:
-            return list(map(convert, items))
+            return list(map(convert_to_plain, items))
         case ["dict" | "OrderedDict" | "Counter", *parts]:
-            keys = (tuple(key) if isinstance(key, list) else key for key in map(convert, parts[::2]))
-            return dict(zip(keys, map(convert, parts[1::2]), strict=True))
+            keys = (tuple(key) if isinstance(key, list) else key for key in map(convert_to_plain, parts[::2]))
+            return dict(zip(keys, map(convert_to_plain, parts[1::2]), strict=True))
         case ["deque", part, _] | ["enum" | "secret", _, part] | ["Pattern", part, _]:
-            return convert(part)
+            return convert_to_plain(part)
         case ["json", _, text]:
             return msgspec.json.decode(text)
         case ["registered", _, data] | ["bytearray", data]:

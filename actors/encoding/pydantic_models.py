@@ -82,7 +82,7 @@ def load_stored_model(cls: type[BaseModel], data: Any, decode_custom: Callable[[
             raise
     data = {"root": data} if cls.__pydantic_root_model__ else dict(data)
     unset_names, fields = data.pop(UNSET_KEY, ()), cls.__pydantic_fields__
-    values = {name: _load_field(fields[name].annotation, data[name], decode_custom) for name in fields if name in data}
+    values = {name: load_field(fields[name].annotation, data[name], decode_custom) for name in fields if name in data}
     model = create_model(cls, values, set())
     if model.__pydantic_extra__ is not None:
         model.__pydantic_extra__.update({name: item for name, item in data.items() if name not in fields})
@@ -93,10 +93,11 @@ def load_stored_model(cls: type[BaseModel], data: Any, decode_custom: Callable[[
 def load_private_attribute(cls: type[BaseModel], name: str, data: Any, decode_custom: Callable[[Any, Any], Any]) -> Any:
     """Convert ``data`` to the annotated type of a private attribute. Raises ``msgspec.ValidationError``."""
     field = read_fields(cls).get(name)
-    return _load_field(Any if field is None else field.hint, data, decode_custom)
+    return load_field(Any if field is None else field.hint, data, decode_custom)
 
 
-def _load_field(annotation: Any, data: Any, decode_custom: Callable[[Any, Any], Any]) -> Any:
+def load_field(annotation: Any, data: Any, decode_custom: Callable[[Any, Any], Any]) -> Any:
+    """Convert ``data`` by the type of a field alone. Raises ``msgspec.ValidationError``."""
     annotation = _remove_time_limits(annotation)
     try:
         return TypeAdapter(annotation).validate_python(data, strict=False, by_alias=False, by_name=True)

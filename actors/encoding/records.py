@@ -8,14 +8,7 @@ from typing import Any
 
 import msgspec
 
-from actors.encoding.custom_types import (
-    SCALAR_TYPES,
-    encode_custom_value,
-    find_registered_base,
-    is_pydantic_model,
-    list_record_fields,
-)
-from actors.encoding.supplement import is_library_key
+from actors.encoding.custom_types import SCALAR_TYPES, find_registered_base, is_pydantic_model, list_record_fields
 
 WHOLE: Any = object()
 """The key of a member that has the whole data of its value, as the root of a ``RootModel`` does."""
@@ -59,26 +52,11 @@ def iter_undeclared_keys(value: Any, data: Any, path: str) -> Iterator[tuple[str
     """The path and the key of each entry of ``data`` that was ignored when ``data`` was decoded to ``value``."""
     for record_path, record, part in pair_records(value, data, path):
         if isinstance(part, dict):
-            yield from ((f"{record_path}.{key}", key) for key in _list_undeclared_keys(record, part))
-
-
-def iter_unknown_paths(value: Any, data: Any, path: str) -> Iterator[str]:
-    """The parts of ``data`` that ``value`` would not write again, although its validators may have read them."""
-    for record_path, record, part in pair_records(value, data, path, has_every_model=True):
-        if isinstance(part, list):
-            if len(part) > (count := _has_tag(record) + len(_map_keys_to_names(record))):
-                yield f"{record_path}[{count}]"
-        elif keys := [key for key in _list_undeclared_keys(record, part) if not is_library_key(key)]:
-            written = encode_custom_value(record) if is_pydantic_model(type(record)) else ()  # by its own serializer
-            yield from (f"{record_path}.{key}" for key in keys if not (isinstance(written, dict) and key in written))
-
-
-def _list_undeclared_keys(record: Any, data: dict[Any, Any]) -> list[Any]:
-    tag_field = getattr(getattr(record, "__struct_config__", None), "tag_field", None)
-    known = {tag_field, *(record if isinstance(record, dict) else _map_keys_to_names(record))}
-    if is_pydantic_model(type(record)):
-        known.update(record.__private_attributes__, record.__pydantic_computed_fields__)
-    return [key for key in data if key not in known]
+            tag_field = getattr(getattr(record, "__struct_config__", None), "tag_field", None)
+            known = {tag_field, *(record if isinstance(record, dict) else _map_keys_to_names(record))}
+            if is_pydantic_model(type(record)):
+                known.update(record.__private_attributes__, record.__pydantic_computed_fields__)
+            yield from ((f"{record_path}.{key}", key) for key in part if key not in known)
 
 
 def pair_records(value: Any, data: Any, path: str, *, has_every_model: bool = False) -> Iterator[tuple[str, Any, Any]]:

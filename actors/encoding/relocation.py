@@ -11,7 +11,7 @@ from actors.encoding.declared import DeclaredClasses
 from actors.encoding.exact import ExactWriter, Inexact, ModelData
 from actors.encoding.form_parts import list_members
 from actors.encoding.supplement import CLASS_KEY
-from actors.encoding.typed import Formats, Position, TypedCodec, find_parts, loses_zone
+from actors.encoding.typed import Formats, Position, TypedCodec, list_valid_corrections, loses_zone
 
 Path = tuple[Any, ...]
 """The keys and indexes that lead to a part. Unlike a position, a path stays valid when other keys are removed."""
@@ -146,13 +146,10 @@ class Relocation:
 
 def iter_exact_parts(formats: Formats, tree: Any, supplement: bytes, valid: list[Any]) -> Iterator[tuple[Any, Any]]:
     """The data and exact form of each valid correction, and of the models and times inside. Fills ``valid``."""
-    entries = {tuple(entry[0]): entry for entry in formats.decode_untyped(supplement)} if supplement else {}
-    for position, data in find_parts(tree, entries).items():
-        _, checksum, exact = entries[position]
-        if zlib.crc32(formats.encode(data)) == checksum:
-            valid.append(entries[position])
-            yield data, exact
-            yield from _iter_nested_parts(data, exact)
+    for entry, data in list_valid_corrections(formats, tree, supplement):
+        valid.append(entry)
+        yield data, entry[2]
+        yield from _iter_nested_parts(data, entry[2])
 
 
 def _is_edited(form: Any) -> bool:

@@ -34,10 +34,6 @@ _decode_map = msgspec.msgpack.Decoder(dict[str, msgspec.Raw]).decode
 _decode_unset = msgspec.msgpack.Decoder(list).decode
 
 
-def is_library_key(key: object) -> bool:
-    return str(key).startswith("//")
-
-
 def wrap(plain: bytes, supplement: bytes) -> bytes:
     """Join the two parts of a value of any type."""
     if not supplement:

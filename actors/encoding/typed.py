@@ -18,7 +18,6 @@ import msgspec
 
 from actors.encoding import supplement as placement
 from actors.encoding.annotations import find_class
-from actors.encoding.changed_models import may_be_renamed
 from actors.encoding.custom_types import (
     SCALAR_TYPES,
     Exact,
@@ -267,26 +266,43 @@ class TypedCodec:
 
     def decode_parts(self, plain: bytes, supplement: bytes) -> Any:
         """Raises ``msgspec.MsgspecError`` if the plain form does not fit the annotation."""
-        if supplement:
-            unknown: list[tuple[Any, Any]] = []
-            try:
-                tree = self._apply_corrections(plain, supplement, unknown)
-                if not unknown and not self._facts.has_unions:  # ``_convert``, inlined for speed
-                    return msgspec.convert(tree, self._annotation, dec_hook=decode_custom_value)
-                if not unknown:
-                    return self._convert(tree, decode_custom_value)
-                renamed = _RenamedModels(self.declared, self.subject, unknown)
-                with suppress(Exception):
-                    value = self._convert(tree, renamed.decode)
-                    if not renamed.unread:
-                        return value
-                # The annotation has no model in the place of an unknown one.
-                return self._convert(self._apply_corrections(plain, supplement, None), decode_custom_value)
-            except Unreadable:
-                raise
-            except Exception:
-                pass  # The plain decoder names the cause.
-        return self.get_plain_decoder()(plain)
+        if not supplement:
+            return self.get_plain_decoder()(plain)
+        reader, unknown = ExactReader(self.declared), list[tuple[Any, Any]]()
+        try:
+            tree = self._apply_corrections(reader, plain, supplement, unknown)
+            if unknown:
+                value = self._convert_renamed(tree, unknown, plain, supplement)
+            elif self._facts.has_unions:
+                value = self._convert(tree, decode_custom_value)
+            else:  # ``_convert``, inlined for speed
+                value = msgspec.convert(tree, self._annotation, dec_hook=decode_custom_value)
+            if reader.is_exact:
+                return value
+        except Unreadable:
+            raise
+        except Exception:
+            value = _NOT_DECODED
+        if value is _NOT_DECODED:
+            value = self.get_plain_decoder()(plain)  # Its error names the cause.
+        return self._restore_unlisted(value, plain, supplement)
+
+    def _convert_renamed(self, tree: Any, unknown: list[tuple[Any, Any]], plain: bytes, supplement: bytes) -> Any:
+        renamed = _RenamedModels(self.declared, self.subject, unknown)
+        with suppress(Exception):
+            value = self._convert(tree, renamed.decode)
+            if not renamed.unread:
+                return value
+        # The annotation has no model in the place of an unknown one.
+        tree = self._apply_corrections(ExactReader(self.declared), plain, supplement, None)
+        return self._convert(tree, decode_custom_value)
+
+    def _restore_unlisted(self, value: Any, plain: bytes, supplement: bytes) -> Any:
+        from actors.encoding.changed_models import restore_unlisted  # needed only after a change of classes
+
+        tree = self._formats.decode_untyped(plain)
+        forms = [(exact, data) for (_, _, exact), data in list_valid_corrections(self._formats, tree, supplement)]
+        return restore_unlisted(self.declared, value, tree, forms)
 
     def decode_stored(self, plain: bytes, supplement: bytes) -> Any:
         """Like ``decode_parts``, but also accept a model without a supplement that was valid when it was stored."""
@@ -300,18 +316,20 @@ class TypedCodec:
             except msgspec.MsgspecError, ValueError, TypeError:
                 raise error from None
         warn_once("a stored value no longer passes validation, and is kept", self.subject, field=self.subject)
-        return value
+        return self._restore_unlisted(value, plain, supplement) if supplement else value
 
     def _convert(self, tree: Any, hook: Callable[[Any, Any], Any]) -> Any:
         if self._facts.has_unions:
             return self._facts.unions.convert(tree, hook)
         return msgspec.convert(tree, self._annotation, dec_hook=hook)
 
-    def _apply_corrections(self, plain: bytes, supplement: bytes, unknown: list[tuple[Any, Any]] | None) -> Any:
+    def _apply_corrections(
+        self, reader: ExactReader, plain: bytes, supplement: bytes, unknown: list[tuple[Any, Any]] | None
+    ) -> Any:
         """``unknown`` gets the exact and the plain form of each model with an unknown class, which is only marked."""
         tree = self._formats.decode_untyped(plain)
         corrections = {tuple(position): rest for position, *rest in self._formats.decode_untyped(supplement)}
-        reader, replacements = ExactReader(self.declared), dict[Position, Any]()
+        replacements: dict[Position, Any] = {}
         parts = find_parts(tree, corrections).items()
         for position, data in reversed(parts):  # A model that a migration has edited precedes its own parts.
             checksum, exact = corrections[position]
@@ -321,6 +339,7 @@ class TypedCodec:
                 try:
                     replacements[position] = reader.read(exact, data)
                 except Inexact as error:
+                    reader.is_exact = False
                     if unknown is not None and reader.is_unknown_model(exact):
                         replacements[position] = {**(data if type(data) is dict else {}), placement.KEY: len(unknown)}
                         unknown.append((exact, data))
@@ -363,10 +382,11 @@ class _RenamedModels:
             number = data[placement.KEY]
             exact, data = self._models[number]
             self.unread.discard(number)
-            if find_registered_base(annotation) is None and may_be_renamed(annotation, exact, data):
+            written, fields = ModelData(*exact), annotation.model_fields
+            if find_registered_base(annotation) is None and written.fields.keys() <= fields.keys():
                 with suppress(Inexact):
                     return ExactReader(self._declared).read_renamed(annotation, exact, data)
-            _warn_about_other_class(self._subject, f"the class {ModelData(*exact).name} is not known here")
+            _warn_about_other_class(self._subject, f"the class {written.name} is not known here")
             data = copy(data)
         return decode_custom_value(annotation, data)
 
@@ -380,6 +400,7 @@ class _Custom:
         self.value = value.model if type(value) is NamedModel else value
 
 
+_NOT_DECODED: Any = object()
 _TIME_TYPES = (datetime, time)
 _KEPT_TYPES = (_Custom, datetime, time, bytes, bytearray, memoryview)
 
@@ -433,6 +454,13 @@ def update_checksums(formats: Formats, plain: bytes, supplement: bytes) -> bytes
     parts = find_parts(formats.decode_untyped(plain), corrections)
     encode = formats.encode
     return encode([(position, zlib.crc32(encode(data)), corrections[position]) for position, data in parts.items()])
+
+
+def list_valid_corrections(formats: Formats, tree: Any, supplement: bytes) -> list[tuple[Any, Any]]:
+    """Each correction whose part of the plain form ``tree`` is unchanged, with that part."""
+    entries = {tuple(entry[0]): entry for entry in formats.decode_untyped(supplement)} if supplement else {}
+    parts = ((entries[position], data) for position, data in find_parts(tree, entries).items())
+    return [(entry, data) for entry, data in parts if zlib.crc32(formats.encode(data)) == entry[1]]
 
 
 def find_parts(tree: Any, positions: Iterable[Position]) -> dict[Position, Any]:

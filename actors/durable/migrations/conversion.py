@@ -10,11 +10,11 @@ from actors.codec import Codec
 from actors.durable.field_codec import decode_named, keep_unknown_data
 from actors.durable.migrations.hidden_defaults import HiddenDefaults
 from actors.durable.migrations.numbered import Step
-from actors.durable.migrations.plain_data import list_extra_paths, walk_keys
+from actors.durable.migrations.plain_data import is_library_key, list_extra_paths, walk_keys
 from actors.durable.snapshot import EncodedFields, Event, Snapshot
 from actors.encoding.records import iter_undeclared_keys
 from actors.encoding.relocation import Relocation
-from actors.encoding.supplement import is_library_key, split_any, unwrap, wrap
+from actors.encoding.supplement import split_any, unwrap, wrap
 from actors.encoding.typed import TypedCodec
 from actors.encoding.unlisted import UnlistedValues
 

@@ -4,7 +4,8 @@ from datetime import datetime
 from typing import Any
 
 from actors.codec import Codec
-from actors.encoding.supplement import UNSET_KEY, is_library_key
+from actors.durable.migrations.plain_data import is_library_key
+from actors.encoding.supplement import UNSET_KEY
 
 
 class HiddenDefaults:

@@ -6,21 +6,19 @@ keep the data as the actor wrote it, so that an instance that only reads takes n
 
 from collections.abc import Callable
 from contextlib import suppress
-from itertools import islice
 from typing import Any
 
 import msgspec
 
 from actors.codec import Codec
-from actors.durable.field_codec import FieldCodec, decode_named, keep_unknown_data
+from actors.durable.exact_entries import WouldLoseData
+from actors.durable.field_codec import FieldCodec, decode_named, keep_unknown_data, list_unknown_paths
 from actors.durable.fields import DurableFields
 from actors.durable.migrations.conversion import Conversion
 from actors.durable.migrations.plain_data import list_extra_paths
 from actors.durable.snapshot import EncodedFields, Event, Notes, Snapshot, decode_snapshot, list_differences
-from actors.encoding.records import iter_unknown_paths
 from actors.encoding.supplement import split_any, unwrap
 from actors.encoding.typed import TypedCodec
-from actors.encoding.unlisted import UnlistedValues
 from actors.errors import Unpackable
 
 MAX_UNKNOWN_PATHS = 10
@@ -119,13 +117,12 @@ class Loader:
     def _find_unknown_fields(self, written: EncodedFields) -> None:
         self.unknown_paths.update(written.keys() - self._declared.types.keys())
         for name in written.keys() & self._field_codec.types.keys():
-            if written[name] != self._field_codec.get_versions(name)[1]:
-                self._find_unknown_parts(name, getattr(self._actor, name), written[name])
+            if written[name] != (known := self._field_codec.get_versions(name)[1]):
+                self._find_unknown_parts(name, getattr(self._actor, name), written[name], known)
 
-    def _find_unknown_parts(self, name: str, value: Any, body: bytes) -> None:
+    def _find_unknown_parts(self, name: str, value: Any, stored: bytes, known: bytes) -> None:
         if (room := MAX_UNKNOWN_PATHS - len(self.unknown_paths)) > 0:
-            plain, _ = split_any(UnlistedValues(self._codec.formats).reveal(body))
-            self.unknown_paths.update(islice(iter_unknown_paths(value, self._codec.decode_value(plain), name), room))
+            self.unknown_paths.update(list_unknown_paths(self._codec, name, value, stored, known)[:room])
 
     def _replay_events(self, state: Conversion) -> bool:
         """Apply the events, and add the defaults of their classes to ``state``. Returns whether there were any."""
@@ -146,9 +143,10 @@ class Loader:
             raise
         known = typed.encode_wrapped(value)
         if unwrap(known) != (plain, supplement):
-            self._find_unknown_parts(event.name, value, event.written or event.body)
+            self._find_unknown_parts(event.name, value, event.written or event.body, known)
         if list_extra_paths(self._codec, unwrap(known)[0], plain, event.name):
-            body = keep_unknown_data(self._codec, typed, value, event.body, known)
-            event = Event(event.name, body, event.written or plain)
+            with suppress(WouldLoseData):  # The event then stays as it is.
+                body = keep_unknown_data(self._codec, typed, value, event.body, known)
+                event = Event(event.name, body, event.written or plain)
         self._actor.apply(value)
         return event

@@ -6,10 +6,14 @@ from itertools import islice, zip_longest
 from typing import Any
 
 from actors.codec import Codec
-from actors.encoding.supplement import CLASS_KEY, is_library_key
+from actors.encoding.supplement import CLASS_KEY
 
 HIDDEN_KEY = "//hidden"
 """Lists the keys of a map that are hidden defaults of another class. It exists only in memory."""
+
+
+def is_library_key(key: object) -> bool:
+    return str(key).startswith("//")
 
 
 def walk_paths(value: Any, path: str) -> Iterator[str]:

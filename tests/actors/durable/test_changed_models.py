@@ -1,10 +1,13 @@
 """A model keeps its unlisted values, and those of other versions of its class. SEMANTICS 22.14, 22.15"""
 
 import dataclasses
+from collections import deque
 from datetime import datetime
-from typing import get_origin
+from decimal import Decimal
+from typing import Any, get_origin
 from zoneinfo import ZoneInfo
 
+import msgspec
 import pydantic
 import pytest
 
@@ -14,6 +17,7 @@ from tests.actors.durable.holder import act, define_actor, write_value
 
 PARIS = datetime(2027, 7, 1, tzinfo=ZoneInfo("Europe/Paris"))
 SECRET = pydantic.SecretStr("hunter2")
+ANY = {"arbitrary_types_allowed": True}
 
 
 def exclude(annotation, default=None):
@@ -162,7 +166,7 @@ async def test_a_record_in_an_unlisted_value_can_get_a_field(place):
 async def test_an_unlisted_value_that_does_not_fit_its_new_type_refuses_the_start_without_showing_itself(place):
     before = define(token=exclude(str, ""))
     store = await place.write(build(before, token="hunter2"))
-    with pytest.raises(StartFailed, match="User does not fit its class: token") as raised:
+    with pytest.raises(StartFailed, match=r"User\.token does not fit its type") as raised:
         await place.visit(store, define(token=exclude(int, 0)))
     assert "hunter2" not in str(raised.value)
     assert (await place.visit(store, before)).token == "hunter2"
@@ -186,7 +190,7 @@ async def test_a_save_is_refused_if_a_record_in_an_unlisted_value_has_an_unknown
     user = build(define_holder(newer))
     setattr(user, name, newer("Main", "Rome"))
     store = await place.write(user)
-    with pytest.raises(Down, match=f"{name}.city.*delete it in a migration"):
+    with pytest.raises(Down, match=rf"{name}.city.*delete it in a migration"):
         await place.rename(store, define_holder(older))
     assert getattr(await place.visit(store, define_holder(newer)), name) == newer("Main", "Rome")
 
@@ -207,3 +211,141 @@ async def test_a_migration_converts_an_excluded_field_that_does_not_fit():
 
     store = await PLACES["alone"].write(build(define(token=exclude(str, "")), token="abc"))
     assert (await PLACES["alone"].visit(store, define(token=exclude(int, 0)), step=measure)).token == 3
+
+
+async def test_a_newly_built_model_does_not_get_the_unlisted_values_of_the_one_that_it_replaces():
+    newer, older = define(private=int | None, token=exclude(str, "")), define()
+    for annotation, wrap in (
+        (lambda cls: cls | None, lambda user: user),
+        (lambda cls: list[cls] | None, lambda u: [u]),
+    ):
+        store, found = MemoryStore(), []
+        await write_value(store, annotation(newer), wrap(build(newer, 5, token="of ann")))
+        await write_value(store, annotation(older), wrap(older(name="bob")))
+        await act(store, define_actor(annotation(newer), None, lambda actor, found=found: found.append(actor.value)))
+        assert found == [wrap(newer(name="bob"))]
+
+
+async def test_a_copy_of_a_model_gets_its_unlisted_values():
+    newer, older = define(private=int | None, age=(int, 0), token=exclude(str, "")), define(age=(int, 0))
+    store = await PLACES["alone"].write(build(newer, 5, token="t"))
+
+    def copy(actor):
+        actor.value = actor.value.model_copy(update={"age": 2})
+
+    await act(store, define_actor(older | None, None, copy))
+    assert await PLACES["alone"].visit(store, newer) == build(newer, 5, age=2, token="t")
+
+
+async def test_the_validator_of_a_changed_parent_gets_plain_data():
+    def rename(cls, data):
+        lead = data.get("lead")
+        return {"lead": {"name": lead["name"], "years": lead["age"]}} if "age" in lead else data
+
+    before, after = define(private=int | None, age=(int, 0)), define(private=int | None, years=(int, 0))
+    team = define("Team", lead=(before, ...))
+    store = await PLACES["alone"].write(team(lead=build(before, 5, age=3)))
+    validators = {"rename": pydantic.model_validator(mode="before")(rename)}
+    team = await PLACES["alone"].visit(store, define("Team", validators=validators, lead=(after, ...), size=(int, 0)))
+    assert (team.lead.years, team.lead._own) == (3, 5)
+
+
+async def test_a_field_can_get_another_model_class_while_the_earlier_one_is_still_used():
+    user, admin = define(private=int | None), define("Admin", private=int | None)
+    team = define("Team", lead=(user, ...), member=(user, ...))
+    store = await PLACES["alone"].write(team(lead=build(user, 1), member=build(user, 2)))
+    team = await PLACES["alone"].visit(store, define("Team", lead=(admin, ...), member=(user, ...)))
+    assert (team.lead, team.member) == (build(admin, 1), build(user, 2))
+
+
+def define_member(age, **options):
+    return define(age=(age, 0), token=exclude(str, ""), config={"frozen": True}, **options)
+
+
+def define_team(members, **validators):
+    """pydantic cannot dump a set of models without a serializer."""
+    write = pydantic.field_serializer("members")(lambda self, members: [each.model_dump() for each in members])
+    return define("Team", validators={"write": write, **validators}, members=(members, ...))
+
+
+async def write_members(collection, names):
+    before = define_member(int)
+    team = define_team(collection[before])
+    members = [before(name=name, token=f"{name}{position}") for position, name in enumerate(names)]
+    return await PLACES["alone"].write(team(members=members))
+
+
+async def test_the_members_of_a_set_keep_their_own_excluded_fields():
+    store, after = await write_members(frozenset, "abcdef"), define_member(float)
+    team = await PLACES["alone"].visit(store, define_team(frozenset[after]))
+    assert all(after(name=name, token=f"{name}{position}") in team.members for position, name in enumerate("abcdef"))
+
+
+async def test_the_items_that_a_validator_reorders_keep_their_own_excluded_fields():
+    store, after = await write_members(list, "abc"), define_member(float)
+    validators = {"reverse": pydantic.field_validator("members")(lambda cls, members: members[::-1])}
+    team = await PLACES["alone"].visit(store, define_team(list[after], **validators))
+    assert [member.token for member in team.members] == ["c2", "b1", "a0"]
+
+
+async def test_an_item_that_a_validator_changes_keeps_its_excluded_field():
+    store = await write_members(list, "ab")
+    after = define_member(float, validators={"shout": pydantic.field_validator("name")(lambda cls, name: name.upper())})
+    team = await PLACES["alone"].visit(store, define_team(list[after]))
+    assert [member.token for member in team.members] == ["a0", "b1"]
+
+
+async def test_members_of_a_set_that_differ_only_in_an_excluded_field_refuse_a_changed_class():
+    store = await write_members(frozenset, "aa")
+    with pytest.raises(StartFailed, match="unclear which User gets which"):
+        await PLACES["alone"].visit(store, define_team(frozenset[define_member(float)]))
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value"),
+    [(datetime, PARIS), (deque[int], deque([1], 3)), (dict[str, Any], {"price": Decimal("1.5"), "pair": (1, 2)})],
+)
+async def test_an_excluded_field_stays_exact_and_is_not_validated_again_if_its_type_widens(annotation, value):
+    def refuse(cls, value):
+        assert value is None
+        return value
+
+    store = await PLACES["alone"].write(build(define(token=exclude(annotation)), token=value))
+    after = define(validators={"refuse": pydantic.field_validator("token")(refuse)}, token=exclude(annotation | None))
+    assert repr((await PLACES["alone"].visit(store, after)).token) == repr(value)
+
+
+async def test_a_changed_record_in_an_untyped_private_attribute_keeps_its_class():
+    def define_stats(*names):
+        return msgspec.defstruct("Stats", [(name, int, 0) for name in names], rename="camel", module=__name__)
+
+    before, after = define_stats("login_count"), define_stats("login_count", "last_port")
+    store = await PLACES["alone"].write(
+        build(define(private=dict, stats=(before | None, None), config=ANY), {1: before(7)})
+    )
+    user = await PLACES["alone"].visit(store, define(private=dict, stats=(after | None, None), config=ANY))
+    assert user._own == {1: after(7)}
+
+
+async def test_an_excluded_field_does_not_appear_in_a_dict_that_takes_the_place_of_its_model():
+    user = define(token=exclude(str, ""))
+    store = await PLACES["alone"].write(define("Team", lead=(user, ...))(lead=build(user, token="t")))
+    team = await PLACES["alone"].visit(store, define("Team", lead=(dict[str, str], ...)))
+    assert team.lead == {"name": "ann"}
+
+
+async def test_the_copy_of_one_of_two_equal_items_gets_the_unknown_data_of_that_item():
+    def define_list(**options):
+        return define("Team", lead=(define(**options), ...), size=(int, 0), **options)
+
+    newer, store = define_list(private=int | None), MemoryStore()
+    user = newer.model_fields["lead"].annotation
+    await write_value(store, list[newer], [build(newer, number, lead=build(user, -number)) for number in (1, 2)], [])
+
+    def copy_first(actor):
+        actor.value[0] = actor.value[0].model_copy(update={"size": 9})
+
+    await act(store, define_actor(list[define_list()], [], copy_first))
+    teams = []
+    await act(store, define_actor(list[newer], [], lambda actor: teams.extend(actor.value)))
+    assert [(team.size, team._own, team.lead._own) for team in teams] == [(9, 1, -1), (0, 2, -2)]

@@ -312,6 +312,29 @@ class Formatted(pydantic.BaseModel):
         return {"name": data["label"]} if "label" in data else data
 
 
+class Priced(pydantic.BaseModel):
+    item: OldModel = OldModel()
+
+    @pydantic.field_serializer("item")
+    def write_item(self, item):
+        return {"name": item.name, "text": item.name.upper()}
+
+
+class Person(msgspec.Struct, frozen=True, tag=True):
+    email: str
+
+
+class Team(msgspec.Struct, frozen=True, tag=True):
+    slug: str
+
+
+class Grant(msgspec.Struct, frozen=True):
+    to: Person | Team
+
+
+GRANTS = [Grant(cls(str(number))) for number in range(9) for cls in (Person, Team)]
+
+
 @pytest.mark.parametrize(
     ("before", "after", "value"),
     [
@@ -322,6 +345,10 @@ class Formatted(pydantic.BaseModel):
         (tuple[Formatted, Sparse], tuple[Formatted, Sparse], (Formatted(), Sparse())),
         (OldArray, NewArray, OldArray()),
         (list[tuple[int, ...]], set[tuple[int, ...]], [(1, 2, 3), (), (1,), (1,)]),
+        (list[tuple[Grant, ...]], set[tuple[Grant, ...]], [tuple(GRANTS[start:4]) for start in range(5)]),
+        (list[list[Grant]], set[frozenset[Grant]], [GRANTS[:4], GRANTS[4:7], GRANTS[7:11], GRANTS[:2]]),
+        (tuple[Priced, Sparse], tuple[Priced, Sparse], (Priced(), Sparse())),
+        (list[Grant], set[Grant], GRANTS),
         (dict[int, int], dict[int, float], {1: 2}),
     ],
 )
