@@ -1,7 +1,13 @@
+from dataclasses import replace
+
+import pytest
+
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.ingress_settings import IngressSettings
 from orchestrator.cluster.network.builder import NetworkBuilder, list_exposed_addresses
 from orchestrator.cluster.network.exposure import resolve_host_port_exposure
 from orchestrator.cluster.network.machine import ClusterNetwork, MachineLayout, NetworkLayout, PodLayout
+from orchestrator.network.dns import entry_names
 from orchestrator.network.ingress import router
 
 
@@ -32,3 +38,14 @@ def test_an_ingress_shows_the_address_of_the_network_also_without_exposed_host_p
             None, None, None, None
         )()
         assert router.choose_published_addresses(addresses) == [host]
+
+
+@pytest.mark.parametrize(("enabled", "expected"), [(True, "192.0.2.7"), (False, "")])
+def test_dns_leads_pods_to_the_ingress_router_only_while_it_is_on(tmp_path, monkeypatch, enabled, expected):
+    monkeypatch.setattr(entry_names, "EntryNames", lambda hosts, ingress: ingress)
+    config = ClusterConfig(tmp_path, ("192.0.2.7", 6443), runtime="process", machine_address="192.0.2.7")
+    config = replace(config, ingress=IngressSettings(enabled=enabled))
+    layout = MachineLayout(NetworkLayout(True), PodLayout("process"))
+    builder = NetworkBuilder(config, ClusterNetwork(config), layout)
+    monkeypatch.setattr(builder, "get_node_address", lambda name: "192.0.2.7")
+    assert builder.create_dns_factory(None, None).keywords["entry_names"].for_pods == expected
