@@ -58,7 +58,7 @@ def move_entries(formats: Formats, merged: bytes, supplement: bytes, *, with_lis
         for kind, name, body in _iter_entries(data):
             owner, _, part = name.partition(".")
             if kind == PART:
-                if owner in own and part not in iter_field_names(own[owner]):
+                if (parts := set(iter_field_names(own.get(owner)))) and part not in parts:  # It may have been cleared.
                     raise WouldLoseData(name)
             elif name not in own:
                 entry = formats.decode_untyped(body)
@@ -75,6 +75,19 @@ def move_entries(formats: Formats, merged: bytes, supplement: bytes, *, with_lis
 def is_unlisted_entry(key: Any) -> bool:
     """Whether ``key`` is that of an excluded field, a private attribute, or a part of one."""
     return _is_entry(key) and not key.startswith(PREFIX + LISTED)
+
+
+def remove_added_parts(stored: Any, written: Any) -> None:
+    """Remove the entries of the parts that a start has added to ``written``. Another start adds them again."""
+    if isinstance(stored, dict) and isinstance(written, dict):
+        for key in list(stored):
+            if key in written:
+                remove_added_parts(stored[key], written[key])
+            elif _is_entry(key) and key.startswith(PREFIX + PART):
+                del stored[key]
+    elif isinstance(stored, list) and isinstance(written, list):
+        for item, written_item in zip(stored, written, strict=False):
+            remove_added_parts(item, written_item)
 
 
 def name_paths(paths: list[str], *, only_unlisted: bool = False) -> list[str]:
@@ -119,3 +132,10 @@ def strip_entries(data: Any, known: Any = ...) -> Any:
     if isinstance(data, list) and isinstance(known, list):
         return [*map(strip_entries, data, known, strict=False), *data[len(known) :]]
     return data
+
+
+def strip_listed_entries(data: Any) -> Any:
+    """A decoded plain form with only the entries of unlisted values."""
+    if isinstance(data, dict):
+        return {key: strip_listed_entries(data[key]) for key in data if is_unlisted_entry(key) or not _is_entry(key)}
+    return list(map(strip_listed_entries, data)) if isinstance(data, list) else data

@@ -7,7 +7,14 @@ from typing import Any
 import msgspec
 
 from actors.codec import Codec
-from actors.durable.exact_entries import WouldLoseData, add_entries, move_entries, name_paths, remove_entries
+from actors.durable.exact_entries import (
+    WouldLoseData,
+    add_entries,
+    move_entries,
+    name_paths,
+    remove_added_parts,
+    remove_entries,
+)
 from actors.durable.large.mapping import LargeDict
 from actors.durable.migrations.plain_data import list_extra_paths, mark_hidden_defaults, remove_marks
 from actors.durable.read_back import check_read_back, check_types
@@ -86,6 +93,8 @@ class FieldCodec:
     def _mark_hidden_defaults(self, name: str, written: bytes) -> None:
         bodies = (add_entries(self._codec.formats, body) for body in (*self.get_versions(name), written))
         stored, known, written_data = map(self._codec.decode_value, bodies)
+        if unwrap(written)[1]:
+            remove_added_parts(stored, written_data)
         mark_hidden_defaults(stored, written_data, known)
         self._marked[name], self._has_marks = self._codec.encode_raw(stored), True
 

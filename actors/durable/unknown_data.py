@@ -18,14 +18,16 @@ equal one or a copy, and cause no refusal.
 
 from collections import defaultdict
 from collections.abc import Iterator
+from itertools import chain
 from typing import Any, NamedTuple
 
 import msgspec
 
 from actors.codec import Codec
 from actors.durable.exact_entries import is_unlisted_entry, strip_entries
+from actors.durable.item_pairs import pair_items, undo_reordering
 from actors.durable.large.references import has_other_owner, is_shared
-from actors.durable.migrations.plain_data import has_written_extras, pair_by_content
+from actors.durable.migrations.plain_data import has_written_extras
 from actors.encoding.custom_types import is_pydantic_model, is_record
 from actors.encoding.records import WHOLE, split_value
 from actors.encoding.supplement import CLASS_KEY, UNSET_KEY
@@ -198,7 +200,9 @@ class UnknownData:
             return current
         stored, known, twins = earlier.stored, earlier.known, list[tuple[Any, Any]]()
         if is_set or len(stored) != len(known):
-            stored, twins = pair_by_content(stored, known)
+            stored, twins = pair_items(stored, known)
+        elif in_model and stored != known and all(isinstance(item, dict) for item in stored):
+            stored = undo_reordering(stored, known)
         values = [members.get(position, _NO_MEMBER).value for position in range(len(current))]
         forms = list(map(Form, stored, known, strict=True))
         matches = self._match_items(values, forms, current, in_model)
@@ -220,8 +224,10 @@ class UnknownData:
 
         def take(form: Form) -> int | None:
             positions = unmatched[encode(form.known)]
-            same = (index for index in reversed(range(len(positions))) if _is_same(forms[positions[index]], form))
-            return positions.pop(next(same, -1)) if positions else None
+            indexes = range(len(positions) - 1, -1, -1)
+            same = (index for index in indexes if forms[positions[index]].stored == form.stored)
+            similar = (index for index in indexes if _is_same(forms[positions[index]], form))
+            return positions.pop(next(chain(same, similar), -1)) if positions else None
 
         origins = [self.origins.get(id(value)) for value in values]
         matches = [None if origin is None or origin.form is _NEW else take(origin.form) for origin in origins]

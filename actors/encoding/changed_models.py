@@ -1,8 +1,8 @@
 """Gives models their *unlisted* values back after a change of classes: private attributes and excluded fields.
 
 If an exact form does not fit, the model is validated from its plain form, which lacks these values. The application's
-validators thus see only plain data. Afterwards each model of the result is matched with its form: by its place if
-their fields agree, and otherwise by those fields, because a set or a validator may have changed the order.
+validators thus see only plain data. Afterwards each model of the result is matched with its form by its place. A set or
+a validator may change the order of items, so such items are matched by their contents.
 """
 
 from collections import defaultdict, deque
@@ -12,11 +12,12 @@ from typing import Any, NamedTuple
 from msgspec import Struct
 from msgspec.structs import force_setattr
 
+from actors.encoding.contents import Contents, group_equal
 from actors.encoding.custom_types import is_pydantic_model, list_record_fields
-from actors.encoding.declared import DeclaredClasses, compute_field_signatures
+from actors.encoding.declared import DeclaredClasses
 from actors.encoding.exact import ModelData, UnlistedMisfit
 from actors.encoding.form_converter import FormConverter
-from actors.encoding.form_parts import is_model, is_simple, iter_members, list_members
+from actors.encoding.form_parts import is_model, iter_members, list_members
 from actors.encoding.records import WHOLE, split_value
 
 _SETS = (set, frozenset)
@@ -50,14 +51,14 @@ class _Restorer:
     def __init__(self, declared: DeclaredClasses, value: Any) -> None:
         self._declared = declared
         self._converter = FormConverter(declared)
+        self._contents = Contents(declared)
         self._free = {id(model): model for model in _iter_models(value)}
         self.has_changed_hashes = False
 
     def match(self, sources: list[_Source], places: dict[int, Any]) -> None:
         others = defaultdict[str, list[_Source]](list)
         for source in sources:
-            target = places.get(id(source.plain))
-            if target is not None and self._agree(source, target):
+            if (target := places.get(id(source.plain))) is not None:
                 self._assign(source, target)
             else:
                 others[source.model.name].append(source)
@@ -65,44 +66,26 @@ class _Restorer:
             cls = self._declared.find(name)
             unmatched = group
             for candidate in [cls] if cls else dict.fromkeys(map(type, self._free.values())):
-                unmatched = self._match_by_fields(unmatched, candidate, places)
-            keeps_order = all(id(source.plain) in places for source in group) and len(unmatched) == len(group)
-            for source in unmatched:
-                if keeps_order and id(places[id(source.plain)]) in self._free:  # A validator has changed a field.
-                    self._assign(source, places[id(source.plain)])
-                elif any(type(model) is cls and self._select(source, cls) for model in self._free.values()):
-                    raise _build_ambiguity(name)
+                if is_pydantic_model(candidate) and any(self._select(source, candidate) for source in unmatched):
+                    unmatched = self._match_contents(unmatched, candidate)
+            rest = [model for model in self._free.values() if type(model) is cls]
+            if rest and any(self._select_lost(source, rest[0]) for source in unmatched):
+                raise _build_ambiguity(name)
 
-    def _agree(self, source: _Source, target: Any) -> bool:
-        names = _list_comparable_fields([source], type(target))
-        return self._describe(source, names) == _describe_target(target, names)
-
-    def _match_by_fields(self, sources: list[_Source], cls: Any, places: dict[int, Any]) -> list[_Source]:
+    def _match_contents(self, sources: list[_Source], cls: Any) -> list[_Source]:
         """Returns the sources that no free instance of ``cls`` agrees with."""
-        if not is_pydantic_model(cls) or not any(self._select(source, cls) for source in sources):
-            return sources
-        names, unmatched = _list_comparable_fields(sources, cls), []
-        targets, twins = defaultdict[str, list[Any]](list), defaultdict[str, list[_Source]](list)
-        for model in self._free.values():
-            if type(model) is cls:
-                targets[_describe_target(model, names)].append(model)
-        for source in sources:
-            twins[self._describe(source, names)].append(source)
-        for key, group in twins.items():
-            if key not in targets:
-                unmatched += group
-            elif len({repr(self._select(source, cls)) for source in group}) == 1:
-                for source, target in zip(group, targets[key], strict=False):
-                    self._assign(source, target)
-            elif not all(any(self._has_values(source, target) for target in targets[key]) for source in group):
+        targets = [model for model in self._free.values() if type(model) is cls]
+        written = [self._contents.of_form(list(source.model), source.plain, cls) for source in sources]
+        unmatched = dict(enumerate(sources))
+        for positions, twins in group_equal(written, list(map(self._contents.of_value, targets))):
+            group = [unmatched.pop(position) for position in positions]
+            if len(group) > len(twins) and not all(
+                self._select(each, cls) == self._select(group[0], cls) for each in group
+            ):
                 raise _build_ambiguity(group[0].model.name)
-        return unmatched
-
-    def _describe(self, source: _Source, names: list[str]) -> str:
-        fields = source.model.fields
-        return repr(
-            [self._converter.build(fields[name][1]) if fields[name][1:] else source.plain[name] for name in names]
-        )
+            for source, position in zip(group, twins, strict=False):  # Equal items could only change their order.
+                self._assign(source, targets[position])
+        return list(unmatched.values())
 
     def _select(self, source: _Source, cls: Any) -> dict[str, Any]:
         """The forms of the unlisted values that ``cls`` declares."""
@@ -116,51 +99,27 @@ class _Restorer:
                 forms[name] = form[0]
         return forms
 
-    def _read_values(self, source: _Source, cls: Any) -> dict[str, Any]:
-        convert, fields = self._converter.convert, source.model.fields
-        forms = self._select(source, cls)
-        return {name: convert(cls, name, fields[name][0] if name in fields else None, forms[name]) for name in forms}
-
-    def _has_values(self, source: _Source, target: Any) -> bool:
-        return all(
-            getattr(target, name, None) == value for name, value in self._read_values(source, type(target)).items()
-        )
+    def _select_lost(self, source: _Source, target: Any) -> dict[str, Any]:
+        """A value that validation has computed again, such as an index, stays if it has all that was stored."""
+        contents, forms = self._contents, self._select(source, type(target))
+        return {name: form for name, form in forms.items() if not contents.includes(getattr(target, name, ...), form)}
 
     def _assign(self, source: _Source, target: Any) -> None:
         self._free.pop(id(target), None)
-        for name, value in self._read_values(source, type(target)).items():
+        for name, form in self._select_lost(source, target).items():
             if name in source.model.private:
-                target.__pydantic_private__[name] = value
+                target.__pydantic_private__[name] = self._converter.convert(type(target), name, None, form)
             else:
-                vars(target)[name] = value
+                vars(target)[name] = self._converter.convert(type(target), name, source.model.fields[name][0], form)
                 target.model_fields_set.update({name}.intersection(source.model.fields_set))
                 self.has_changed_hashes |= target.__hash__ is not None
 
 
 def _build_ambiguity(name: str) -> UnlistedMisfit:
     return UnlistedMisfit(
-        f"after a change of classes, it is unclear which {name.rpartition(':')[2]} gets which private attributes and "
-        "excluded fields: undo that change"
+        f"after a change of classes, validation has changed or merged instances of {name.rpartition(':')[2]}, and it "
+        "is unclear which gets which private attributes and excluded fields: convert them in a migration"
     )
-
-
-def _list_comparable_fields(sources: list[_Source], cls: Any) -> list[str]:
-    """Those that validation leaves as they are, unless the application converts them."""
-    return [
-        name
-        for name, signature in compute_field_signatures(cls).items()
-        if not cls.__pydantic_fields__[name].exclude and all(_is_comparable(each, name, signature) for each in sources)
-    ]
-
-
-def _is_comparable(source: _Source, name: str, signature: int) -> bool:
-    field = source.model.fields.get(name)
-    is_listed = not isinstance(source.plain, dict) or name in source.plain
-    return field is not None and field[0] == signature and is_listed and is_simple(field[-1])
-
-
-def _describe_target(model: Any, names: list[str]) -> str:
-    return repr([getattr(model, name, None) for name in names])
 
 
 def _iter_sources(form: Any, plain: Any) -> Iterator[_Source]:
@@ -177,14 +136,27 @@ def _iter_sources(form: Any, plain: Any) -> Iterator[_Source]:
             yield from _iter_sources(member, None)
 
 
-def _iter_places(value: Any, data: Any) -> Iterator[tuple[int, Any]]:
-    """The models outside of sets, each with the ID of its plain form."""
-    if is_pydantic_model(type(value)) and isinstance(data, dict | list):
+def _iter_places(value: Any, data: Any, *, may_be_reordered: bool = False) -> Iterator[tuple[int, Any]]:
+    """The models that certainly stem from the plain form in their place, each with the ID of that form."""
+    is_instance = is_pydantic_model(type(value))
+    if is_instance and isinstance(data, dict | list):
         yield id(data), value
-    if not isinstance(value, _SETS):
-        for member, key, _ in split_value(value, data, has_every_model=True)[1]:
-            if key is not WHOLE or not is_pydantic_model(type(member)):
-                yield from _iter_places(member, data if key is WHOLE else data[key])
+    has_fields, members = split_value(value, data, has_every_model=True)
+    has_order = isinstance(value, list | deque | dict) or type(value) is tuple
+    is_unordered = isinstance(value, _SETS) or (may_be_reordered and has_order and not has_fields)
+    if is_unordered and members and len(data) > 1:
+        return
+    for member, key, _ in members:
+        if key is not WHOLE or not is_pydantic_model(type(member)):
+            is_validated = is_instance and _has_validator(type(value), "root" if key is WHOLE else key)
+            part = data if key is WHOLE else data[key]
+            yield from _iter_places(member, part, may_be_reordered=may_be_reordered or is_validated)
+
+
+def _has_validator(cls: Any, name: str) -> bool:
+    from actors.encoding.pydantic_models import has_validator  # pydantic is optional
+
+    return has_validator(cls, name)
 
 
 def _list_attributes(value: Any) -> list[str]:

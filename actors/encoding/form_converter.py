@@ -1,7 +1,8 @@
-"""Converts exact forms to classes that have changed, where no plain form exists. No model's validator is called."""
+"""Converts exact forms to classes that have changed, where no plain form exists."""
 
 import inspect
 from collections import deque
+from contextlib import suppress
 from typing import Any
 
 import msgspec
@@ -54,6 +55,11 @@ class FormConverter:
         """Like ``ExactReader.read``, but records and models may have gained, lost and changed fields."""
         match form:
             case ["model", *_]:
+                reader = ExactReader(self._declared)
+                with suppress(Inexact):
+                    model = reader.read(form)
+                    if reader.is_exact:
+                        return model
                 return self._build_model(ModelData(*form))
             case ["record", name, signatures, attributes]:
                 try:

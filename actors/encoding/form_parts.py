@@ -45,13 +45,6 @@ def iter_members(form: Any) -> Iterator[Any]:
             yield from parts
 
 
-def is_simple(form: Any) -> bool:
-    """Whether ``form`` has only scalars, and standard values other than sets."""
-    if not isinstance(form, list):
-        return True
-    return form[0] in FORMS and form[0] not in ("set", "frozenset") and all(map(is_simple, form[1:]))
-
-
 def iter_field_names(form: Any) -> Iterator[str]:
     """The names of the fields of all models and records in ``form``."""
     members: dict[Any, Any] = {}

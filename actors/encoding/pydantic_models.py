@@ -4,6 +4,7 @@ The *plain* form is the model's output format, which every release reads and val
 Python mode, because its JSON mode masks secrets and rejects arbitrary bytes. ``exact`` adds the values themselves.
 """
 
+import inspect
 from collections import deque
 from collections.abc import Callable, Iterable
 from copy import copy
@@ -13,10 +14,11 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
 from operator import or_
 from pathlib import PurePath
 from types import UnionType
-from typing import Any, Union, get_args, get_origin
+from typing import Any, TypeAliasType, Union, get_args, get_origin
 
 import msgspec
 from pydantic import (
+    AfterValidator,
     BaseModel,
     BeforeValidator,
     FutureDate,
@@ -37,6 +39,7 @@ from actors.encoding.supplement import CLASS_KEY, UNSET_KEY
 
 VALIDATOR_ERRORS = ("value_error", "assertion_error", "datetime_future", "date_future")
 """The kinds of pydantic's errors that the passing of time can cause."""
+INPUT_VALIDATORS = (BeforeValidator, PlainValidator, WrapValidator)
 SECRET_TYPES = (Secret, SecretStr, SecretBytes)
 
 _SCALARS = frozenset((type(None), bool, int, float, str, bytes))
@@ -162,13 +165,27 @@ def list_unconverted_fields(cls: type[BaseModel]) -> list[str] | None:
     return [
         name
         for name, field in cls.__pydantic_fields__.items()
-        if converted.isdisjoint((name, "*")) and not _has_input_validator([field.annotation, *field.metadata])
+        if converted.isdisjoint((name, "*"))
+        and not _has_annotation(INPUT_VALIDATORS, [field.annotation, *field.metadata])
     ]
 
 
-def _has_input_validator(hints: Iterable[Any]) -> bool:
-    kinds = (BeforeValidator, PlainValidator, WrapValidator)
-    return any(isinstance(hint, kinds) or _has_input_validator(get_args(hint)) for hint in hints)
+@cache
+def has_validator(cls: type[BaseModel], name: str) -> bool:
+    """Whether the application's code sees the field ``name`` during a validation or a dump."""
+    decorators, field = cls.__pydantic_decorators__, cls.__pydantic_fields__[name]
+    if decorators.model_validators or decorators.root_validators or decorators.model_serializers:
+        return True
+    if cls.__pydantic_custom_init__ or inspect.unwrap(cls.model_post_init).__module__.partition(".")[0] != "pydantic":
+        return True
+    methods: list[Any] = [*decorators.field_validators.values(), *decorators.validators.values()]
+    if any({name, "*"}.intersection(each.info.fields) for each in (*methods, *decorators.field_serializers.values())):
+        return True
+    return _has_annotation((*INPUT_VALIDATORS, AfterValidator, TypeAliasType), [field.annotation, *field.metadata])
+
+
+def _has_annotation(kinds: tuple[type, ...], hints: Iterable[Any]) -> bool:
+    return any(isinstance(hint, kinds) or _has_annotation(kinds, get_args(hint)) for hint in hints)
 
 
 @cache

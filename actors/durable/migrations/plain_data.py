@@ -107,15 +107,18 @@ def pair_by_content(stored: list[Any], known: list[Any]) -> tuple[list[Any], lis
         candidates[signature].append(item)
     paired, twins = [], list[tuple[Any, Any]]()
     for signature, item in zip(signatures[len(stored) :], known, strict=True):
-        found = [candidate for candidate in candidates[signature] if _includes(candidate, item)]
+        found = [candidate for candidate in candidates[signature] if includes(candidate, item)]
         paired.append(found[0] if found else item)
         twins += [(twin, item) for twin in found[1:]]
     return paired, twins
 
 
-def _includes(stored: Any, known: Any) -> bool:
+def includes(stored: Any, known: Any) -> bool:
+    """Whether ``stored`` has the values of ``known``, in all fields that both have."""
     if isinstance(stored, dict) and isinstance(known, dict):
-        return all(_includes(stored[key], item) for key, item in known.items() if key in stored)
+        return all(includes(stored[key], item) for key, item in known.items() if key in stored)
     if isinstance(stored, list) and isinstance(known, list):
-        return all(any(_includes(candidate, item) for candidate in stored) for item in known)
+        if len(stored) == len(known) and all(map(includes, stored, known, strict=True)):
+            return True
+        return all(any(includes(candidate, item) for candidate in stored) for item in known)
     return bool(stored == known)

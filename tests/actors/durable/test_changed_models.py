@@ -291,13 +291,13 @@ async def test_the_items_that_a_validator_reorders_keep_their_own_excluded_field
 async def test_an_item_that_a_validator_changes_keeps_its_excluded_field():
     store = await write_members(list, "ab")
     after = define_member(float, validators={"shout": pydantic.field_validator("name")(lambda cls, name: name.upper())})
-    team = await PLACES["alone"].visit(store, define_team(list[after]))
+    team = await PLACES["alone"].visit(store, define("Team", members=(list[after], ...)))
     assert [member.token for member in team.members] == ["a0", "b1"]
 
 
 async def test_members_of_a_set_that_differ_only_in_an_excluded_field_refuse_a_changed_class():
     store = await write_members(frozenset, "aa")
-    with pytest.raises(StartFailed, match="unclear which User gets which"):
+    with pytest.raises(StartFailed, match="instances of User, and it is unclear"):
         await PLACES["alone"].visit(store, define_team(frozenset[define_member(float)]))
 
 
@@ -349,3 +349,82 @@ async def test_the_copy_of_one_of_two_equal_items_gets_the_unknown_data_of_that_
     teams = []
     await act(store, define_actor(list[newer], [], lambda actor: teams.extend(actor.value)))
     assert [(team.size, team._own, team.lead._own) for team in teams] == [(9, 1, -1), (0, 2, -2)]
+
+
+def define_sorted_team(address, **member_fields):
+    member = define(home=(address, ...), **member_fields)
+    sort = pydantic.field_validator("members")(lambda cls, members: sorted(members, key=lambda each: each.home.street))
+    return define("Team", validators={"sort": sort}, members=(list[member], [])), member
+
+
+async def test_sorted_items_that_differ_only_inside_a_record_keep_their_own_excluded_fields():
+    before = define_record("street")
+    team_class, member = define_sorted_team(before, token=exclude(str, ""))
+    team = team_class()
+    team.members += [member(home=before(street), token=street) for street in "zma"]
+    store = await PLACES["alone"].write(team)
+    after, _ = define_sorted_team(define_record("street", "city"), token=exclude(str, ""))
+    team = await PLACES["alone"].visit(store, after)
+    assert [(each.home.street, each.token) for each in team.members] == [("a", "a"), ("m", "m"), ("z", "z")]
+
+
+async def test_an_older_class_whose_validator_sorts_a_list_keeps_the_newer_data_with_its_items():
+    address = define_record("street", "city")
+    newer, member = define_sorted_team(address, token=exclude(str, ""), note=(str, ""))
+    team = newer()
+    team.members += [member(home=address(street, street), token=street, note=street) for street in "zma"]
+    store = await PLACES["alone"].write(team)
+    await PLACES["alone"].rename(store, define_sorted_team(define_record("street"))[0])
+    team = await PLACES["alone"].visit(store, newer)
+    assert [each.home.street + each.home.city + each.token + each.note for each in team.members] == [
+        "aaaa",
+        "mmmm",
+        "zzzz",
+    ]
+
+
+async def test_the_items_that_a_validator_drops_leave_the_others_their_excluded_fields():
+    store = await write_members(list, "abc")
+    drop = pydantic.field_validator("members")(lambda cls, members: members[1:])
+    team = await PLACES["alone"].visit(store, define_team(list[define_member(float)], drop=drop))
+    assert [member.token for member in team.members] == ["b1", "c2"]
+
+
+async def test_a_start_is_refused_if_the_validator_of_a_list_changes_items_that_have_excluded_fields():
+    def shout(cls, members):
+        return [member.model_copy(update={"name": member.name.upper()}) for member in members]
+
+    store = await write_members(list, "ab")
+    team = define_team(list[define_member(float)], shout=pydantic.field_validator("members")(shout))
+    with pytest.raises(StartFailed, match="convert them in a migration"):
+        await PLACES["alone"].visit(store, team)
+
+    @migration(1, defaults=True)
+    def convert(self, saved):
+        for member in saved["value"]["members"]:
+            member["name"] = member["name"].upper()
+        return saved
+
+    members = (await PLACES["alone"].visit(store, team, step=convert)).members
+    assert [(member.name, member.token) for member in members] == [("A", "a0"), ("B", "b1")]
+
+
+async def test_an_index_that_validation_builds_again_has_the_same_objects_as_the_fields():
+    def define_order(address):
+        def index(self, _):
+            self._own = {each.street: each for each in self.homes}
+
+        return define(private=dict[str, address], homes=(list[address], []), validators={"model_post_init": index})
+
+    before = define_record("street")
+    store = await PLACES["alone"].write(define_order(before)(homes=[before("Main")]))
+    order = await PLACES["alone"].visit(store, define_order(define_record("street", "city")))
+    assert order._own["Main"] is order.homes[0]
+
+
+async def test_a_default_that_a_read_has_added_inside_a_private_attribute_refuses_no_save():
+    place, older, newer = PLACES["alone"], define_record("street"), define_record("street", "city")
+    store = await place.write(build(define(private=older | None), older("Main")))
+    await place.visit(store, define(private=newer | None))
+    await place.rename(store, define(private=older | None))
+    assert (await place.visit(store, define(private=newer | None)))._own == newer("Main")

@@ -332,6 +332,11 @@ class Grant(msgspec.Struct, frozen=True):
     to: Person | Team
 
 
+class Tag(pydantic.BaseModel, frozen=True):
+    holder: Person | None = pydantic.Field(None, exclude=True)
+    model_config = {"arbitrary_types_allowed": True}
+
+
 GRANTS = [Grant(cls(str(number))) for number in range(9) for cls in (Person, Team)]
 
 
@@ -349,6 +354,7 @@ GRANTS = [Grant(cls(str(number))) for number in range(9) for cls in (Person, Tea
         (list[list[Grant]], set[frozenset[Grant]], [GRANTS[:4], GRANTS[4:7], GRANTS[7:11], GRANTS[:2]]),
         (tuple[Priced, Sparse], tuple[Priced, Sparse], (Priced(), Sparse())),
         (list[Grant], set[Grant], GRANTS),
+        (list[Tag], set[Tag], [Tag(holder=Person("a")), Tag(), Tag(holder=Person("b"))]),
         (dict[int, int], dict[int, float], {1: 2}),
     ],
 )
