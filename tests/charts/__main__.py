@@ -3,12 +3,13 @@
 import argparse
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 import yaml
 
 from tests.charts.stand_in import Container, Spec, replace_programs
-from tests.conformance.__main__ import start_cluster
+from tests.e2e.daemon import Daemon
 
 WORKLOADS = ("Deployment", "StatefulSet", "DaemonSet", "Job")
 READY = {"Job": "--for=condition=complete", "Deployment": "--for=condition=Available"}
@@ -101,8 +102,13 @@ def main() -> int:
     options = parse_arguments()
     if options.kubeconfig is not None:
         return _run_charts(ChartRunner(options, options.kubeconfig.absolute()), options.charts)
-    with start_cluster(options.kubectl.parent, "docker") as kubeconfig:
-        return _run_charts(ChartRunner(options, kubeconfig), options.charts)
+    with tempfile.TemporaryDirectory(prefix="podium-charts-") as folder:
+        daemon = Daemon(Path(folder, "podium"), "docker", options.kubectl, nodes=2)
+        try:
+            daemon.up()
+            return _run_charts(ChartRunner(options, daemon.kubeconfig), options.charts)
+        finally:
+            daemon.down()
 
 
 if __name__ == "__main__":
