@@ -5,6 +5,7 @@ inside another one is not even read from them. For the comparison, the exact for
 becomes an entry of its model's plain form. No such entry is stored.
 """
 
+import os
 from collections.abc import Iterator
 from typing import Any
 
@@ -14,8 +15,8 @@ from actors.encoding.relocation import iter_exact_parts
 from actors.encoding.supplement import split_any
 from actors.encoding.typed import Formats, update_checksums
 
-PREFIX = "\0exact "
-"""Begins the key of an entry. The kind and the name follow."""
+PREFIX = f"exact-{os.urandom(16).hex()} "
+"""Begins the key of an entry, and is random so that no key of the application does. The kind and the name follow."""
 LISTED, EXCLUDED, PRIVATE, PART = "listed", "excluded", "private", "part"
 """The kinds. A *part* is a field inside an excluded or private value, and has no form of its own."""
 

@@ -2,7 +2,7 @@
 
 If an exact form does not fit, the model is validated from its plain form, which lacks these values. The application's
 validators thus see only plain data. Afterwards each model of the result is matched with its form by its place. A set or
-a validator may change the order of items, so such items are matched by their contents.
+a validator may move models, so these are matched by their contents.
 """
 
 from collections import defaultdict, deque
@@ -30,6 +30,13 @@ class _Source(NamedTuple):
     plain: Any
 
 
+class _Place(NamedTuple):
+    """The model that has the place of a plain form. A validator may have moved another model there."""
+
+    model: Any
+    is_certain: bool
+
+
 def restore_unlisted(declared: DeclaredClasses, value: Any, tree: Any, forms: list[tuple[Any, Any]]) -> Any:
     """Complete ``value``, which has the plain form ``tree``. ``forms`` has the exact and plain forms of its parts.
 
@@ -55,11 +62,12 @@ class _Restorer:
         self._free = {id(model): model for model in _iter_models(value)}
         self.has_changed_hashes = False
 
-    def match(self, sources: list[_Source], places: dict[int, Any]) -> None:
+    def match(self, sources: list[_Source], places: dict[int, _Place]) -> None:
         others = defaultdict[str, list[_Source]](list)
         for source in sources:
-            if (target := places.get(id(source.plain))) is not None:
-                self._assign(source, target)
+            place = places.get(id(source.plain))
+            if place is not None and (place.is_certain or self._has_same_contents(source, place.model)):
+                self._assign(source, place.model)
             else:
                 others[source.model.name].append(source)
         for name, group in others.items():
@@ -68,9 +76,24 @@ class _Restorer:
             for candidate in [cls] if cls else dict.fromkeys(map(type, self._free.values())):
                 if is_pydantic_model(candidate) and any(self._select(source, candidate) for source in unmatched):
                     unmatched = self._match_contents(unmatched, candidate)
+            unmatched = self._match_edited(unmatched, places)
             rest = [model for model in self._free.values() if type(model) is cls]
             if rest and any(self._select_lost(source, rest[0]) for source in unmatched):
                 raise _build_ambiguity(name)
+
+    def _has_same_contents(self, source: _Source, target: Any) -> bool:
+        written = self._contents.of_form(list(source.model), source.plain, type(target))
+        return any(group_equal([written], [self._contents.of_value(target)]))
+
+    def _match_edited(self, sources: list[_Source], places: dict[int, _Place]) -> list[_Source]:
+        """A model that no other form has claimed was edited in its place. Returns the sources without such a model."""
+        unmatched = []
+        for source in sources:
+            if (place := places.get(id(source.plain))) is not None and id(place.model) in self._free:
+                self._assign(source, place.model)
+            else:
+                unmatched.append(source)
+        return unmatched
 
     def _match_contents(self, sources: list[_Source], cls: Any) -> list[_Source]:
         """Returns the sources that no free instance of ``cls`` agrees with."""
@@ -136,11 +159,11 @@ def _iter_sources(form: Any, plain: Any) -> Iterator[_Source]:
             yield from _iter_sources(member, None)
 
 
-def _iter_places(value: Any, data: Any, *, may_be_reordered: bool = False) -> Iterator[tuple[int, Any]]:
-    """The models that certainly stem from the plain form in their place, each with the ID of that form."""
+def _iter_places(value: Any, data: Any, *, may_be_reordered: bool = False) -> Iterator[tuple[int, _Place]]:
+    """The places by the IDs of their plain forms, without the items of collections whose order may have changed."""
     is_instance = is_pydantic_model(type(value))
     if is_instance and isinstance(data, dict | list):
-        yield id(data), value
+        yield id(data), _Place(value, not may_be_reordered)
     has_fields, members = split_value(value, data, has_every_model=True)
     has_order = isinstance(value, list | deque | dict) or type(value) is tuple
     is_unordered = isinstance(value, _SETS) or (may_be_reordered and has_order and not has_fields)

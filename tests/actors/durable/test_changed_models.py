@@ -428,3 +428,43 @@ async def test_a_default_that_a_read_has_added_inside_a_private_attribute_refuse
     await place.visit(store, define(private=newer | None))
     await place.rename(store, define(private=older | None))
     assert (await place.visit(store, define(private=newer | None)))._own == newer("Main")
+
+
+async def test_models_that_a_validator_moves_between_fields_keep_their_own_excluded_fields():
+    def swap(cls, data):
+        return data if "size" in data else {"first": data["second"], "second": data["first"], "size": 2}
+
+    user = define(token=exclude(str, ""))
+    fields = {"first": (user, ...), "second": (user, ...)}
+    team = define("Team", **fields)(first=user(name="a", token="a"), second=user(name="b", token="b"))
+    store, validators = await PLACES["alone"].write(team), {"swap": pydantic.model_validator(mode="before")(swap)}
+    team = await PLACES["alone"].visit(store, define("Team", validators=validators, size=(int, 0), **fields))
+    assert [(each.name, each.token) for each in (team.first, team.second)] == [("b", "b"), ("a", "a")]
+
+
+async def test_models_that_a_validator_moves_between_keys_keep_their_own_excluded_fields():
+    def swap(cls, members):
+        return dict(zip(members, reversed(members.values()), strict=True))
+
+    before, after = define_member(int), define_member(float)
+    members = {name: before(name=name, token=name) for name in "ab"}
+    store = await PLACES["alone"].write(define("Team", members=(dict[str, before], ...))(members=members))
+    validators = {"swap": pydantic.field_validator("members")(swap)}
+    team = await PLACES["alone"].visit(store, define("Team", validators=validators, members=(dict[str, after], ...)))
+    assert [(each.name, each.token) for each in team.members.values()] == [("b", "b"), ("a", "a")]
+
+
+async def test_a_model_that_the_validator_of_its_parent_edits_keeps_its_excluded_field():
+    before, after = define_member(int), define_member(float)
+    store = await PLACES["alone"].write(define("Team", lead=(before, ...))(lead=before(name="a", token="t")))
+    shout = pydantic.field_validator("lead")(lambda cls, lead: lead.model_copy(update={"name": lead.name.upper()}))
+    team = await PLACES["alone"].visit(store, define("Team", validators={"shout": shout}, lead=(after, ...)))
+    assert (team.lead.name, team.lead.token) == ("A", "t")
+
+
+async def test_a_key_with_a_control_character_does_not_cost_the_newer_fields_of_other_entries():
+    newer, older, store, found = define_record("street", "city"), define_record("street"), MemoryStore(), {}
+    await write_value(store, dict[str, newer], {"a": newer("Main", "Rome")}, {})
+    await act(store, define_actor(dict[str, older], {}, lambda actor: actor.value.update({"\0exact x": older("New")})))
+    await act(store, define_actor(dict[str, newer], {}, lambda actor: found.update(actor.value)))
+    assert found == {"a": newer("Main", "Rome"), "\0exact x": newer("New")}
