@@ -15,7 +15,7 @@ from msgspec.structs import force_setattr
 from actors.encoding.contents import Contents, group_equal
 from actors.encoding.custom_types import is_pydantic_model, list_record_fields
 from actors.encoding.declared import DeclaredClasses
-from actors.encoding.exact import ModelData, UnlistedMisfit
+from actors.encoding.exact import ModelData, UnlistedMismatch
 from actors.encoding.form_converter import FormConverter
 from actors.encoding.form_parts import is_model, iter_members, list_members
 from actors.encoding.records import WHOLE, split_value
@@ -40,7 +40,7 @@ class _Place(NamedTuple):
 def restore_unlisted(declared: DeclaredClasses, value: Any, tree: Any, forms: list[tuple[Any, Any]]) -> Any:
     """Complete ``value``, which has the plain form ``tree``. ``forms`` has the exact and plain forms of its parts.
 
-    Raises ``UnlistedMisfit``.
+    Raises ``UnlistedMismatch``.
     """
     sources = {
         id(source.plain if isinstance(source.plain, dict) else source.model): source
@@ -138,8 +138,8 @@ class _Restorer:
                 self.has_changed_hashes |= target.__hash__ is not None
 
 
-def _build_ambiguity(name: str) -> UnlistedMisfit:
-    return UnlistedMisfit(
+def _build_ambiguity(name: str) -> UnlistedMismatch:
+    return UnlistedMismatch(
         f"after a change of classes, validation has changed or merged instances of {name.rpartition(':')[2]}, and it "
         "is unclear which gets which private attributes and excluded fields: convert them in a migration"
     )

@@ -40,7 +40,7 @@ class UnknownZone(Unreadable):
     """A time has a zone that this machine lacks."""
 
 
-class UnlistedMisfit(Unreadable):
+class UnlistedMismatch(Unreadable):
     """A private attribute or an excluded field does not fit the classes of this process."""
 
 

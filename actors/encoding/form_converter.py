@@ -10,7 +10,7 @@ import msgspec
 from actors.encoding.annotations import read_fields
 from actors.encoding.custom_types import decode_stored_value, is_pydantic_model, list_record_fields
 from actors.encoding.declared import DeclaredClasses, compute_field_signatures
-from actors.encoding.exact import FORMS, Inexact, ModelData, UnlistedMisfit, Unreadable
+from actors.encoding.exact import FORMS, Inexact, ModelData, UnlistedMismatch, Unreadable
 from actors.encoding.exact_reader import ExactReader
 from actors.encoding.form_parts import convert_to_plain
 
@@ -25,7 +25,7 @@ class FormConverter:
         self._reader = ExactReader(declared)
 
     def convert(self, cls: type, name: str, signature: int | None, form: Any) -> Any:
-        """The value for a field or private attribute of ``cls``. Raises ``UnlistedMisfit``.
+        """The value for a field or private attribute of ``cls``. Raises ``UnlistedMismatch``.
 
         ``signature`` is that of the field in the writer's class. A private attribute has none.
         """
@@ -39,7 +39,7 @@ class FormConverter:
             raise
         except Exception as error:  # Its text may quote the value, which may be a secret.
             cause = type(error).__name__
-            raise UnlistedMisfit(f"the value of {cls.__qualname__}.{name} does not fit its type ({cause})") from None
+            raise UnlistedMismatch(f"the value of {cls.__qualname__}.{name} does not fit its type ({cause})") from None
         return value
 
     def _fit(self, field: Any, value: Any, form: Any) -> Any:
